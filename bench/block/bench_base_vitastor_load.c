@@ -2,11 +2,11 @@
  * Loads an image of Vitastor through its client library, as bench_lib_load does with libskerry. The
  * library is opened at run time, so this program builds without Vitastor.
  *
- *   bench_base_vitastor_load --library FILE --conf FILE --pool ID --bytes IMAGE_SIZE [--fill 1]
- *                            [options: bench/block/load.h]
+ *   bench_base_vitastor_load --library FILE --conf FILE --pool ID --inode ID --bytes IMAGE_SIZE
+ *                            [--fill 1] [options: bench/block/load.h]
  *
- * The image is inode 1 of the pool. The client runs in this thread, on io_uring, and connects to all
- * OSDs before the clock starts. With --fill, the load ends after one pass over the image.
+ * The client runs in this thread, on io_uring, and connects to all OSDs before the clock starts. With
+ * --fill, the load ends after one pass over the image.
  */
 
 #include <dlfcn.h>
@@ -17,7 +17,7 @@
 enum { DEPTH_MAX = 1024, SIZE_MAX_BYTES = 32 << 20, FILLER = 0x5a };
 enum { POOL_SHIFT = 48, OBJECT_BYTES = 128 << 10, OBJECTS_TO_CONNECT = 128, BLOCK_BYTES = 4096 };
 
-/* The functions of Vitastor's C interface, version 4, that the load needs. */
+/* The functions of Vitastor's C interface, version 5, that the load needs. */
 struct library {
     void *(*create)(const char **options, int count);
     void (*wait_ready)(void *client);
@@ -173,6 +173,8 @@ int main(int argc, char **argv)
             conf = argv[i + 1];
         else if (strcmp(argv[i], "--pool") == 0)
             is_good = str_to_u64(argv[i + 1], &pool);
+        else if (strcmp(argv[i], "--inode") == 0)
+            is_good = str_to_u64(argv[i + 1], &l.inode) && l.inode >> POOL_SHIFT == 0;
         else if (strcmp(argv[i], "--bytes") == 0)
             is_good = str_to_size(argv[i + 1], &l.image_bytes);
         else if (strcmp(argv[i], "--fill") == 0)
@@ -180,13 +182,14 @@ int main(int argc, char **argv)
         else
             is_good = load_option(&l.plan, argv[i], argv[i + 1]);
     }
-    if (!is_good || library == NULL || conf == NULL || pool == 0 || pool > UINT16_MAX) {
+    if (!is_good || library == NULL || conf == NULL || pool == 0 || pool > UINT16_MAX ||
+        l.inode == 0) {
         fprintf(stderr, "usage: see the top of bench/block/bench_base_vitastor_load.c\n");
         return 2;
     }
     const char *options[] = {"config_path", conf, "client_writeback_allowed", "0"};
     open_library(&l.library, library);
-    l.inode = pool << POOL_SHIFT | 1;
+    l.inode |= pool << POOL_SHIFT;
     l.client = l.library.create(options, COUNT_OF(options));
     if (l.client == NULL)
         fail("the library cannot create a client");

@@ -2,7 +2,10 @@
  * What the programs have in common that load an image, each in its own way and as cheaply as it can: their
  * options, and the figures that they print as JSON.
  *
- *   --pattern randread|randwrite|read|write   --size BYTES   --depth N   --time SECONDS
+ *   --pattern randread|randwrite|read|write   --size BYTES   --depth N   --time SECONDS   --paused 1
+ *
+ * With --paused, a program prints a line once it is connected, and begins when its input ends. That lets
+ * several begin together, and keeps their preparation out of the caller's counters.
  *
  * Each writes one block before it begins, as a guest does that mounts its disk. So it has the image's pen.
  */
@@ -27,7 +30,7 @@ struct load_plan {
     uint64_t size, depth;
     double seconds;
     uint64_t size_max, depth_max;
-    bool is_write, is_random;
+    bool is_write, is_random, is_paused;
 
     uint64_t blocks, next_block;
     struct prng prng;
@@ -58,6 +61,10 @@ static inline bool load_option(struct load_plan *l, const char *name, const char
         return str_to_size(value, &l->size) && l->size >= 512 && l->size <= l->size_max;
     if (strcmp(name, "--depth") == 0)
         return str_to_u64(value, &l->depth) && l->depth > 0 && l->depth <= l->depth_max;
+    if (strcmp(name, "--paused") == 0) {
+        l->is_paused = strcmp(value, "0") != 0;
+        return true;
+    }
     if (strcmp(name, "--time") == 0) {
         char *end;
         l->seconds = strtod(value, &end);
@@ -79,6 +86,12 @@ static inline bool load_begin(struct load_plan *l, uint64_t image_size)
 {
     l->blocks = image_size / l->size;
     l->samples_ns = mem_zalloc(LOAD_SAMPLES_MAX * sizeof(l->samples_ns[0]));
+    if (l->is_paused) {
+        puts("ready");
+        fflush(stdout);
+        while (getchar() != EOF)
+            continue;
+    }
     l->cpu_ns = load_now(CLOCK_PROCESS_CPUTIME_ID);
     l->begin_ns = load_now(CLOCK_MONOTONIC);
     l->end_ns = l->begin_ns + (uint64_t)(l->seconds * 1e9);
@@ -119,6 +132,7 @@ static inline bool load_end(struct load_plan *l)
                (unsigned long long)l->operations, (double)l->operations / seconds,
                (double)(l->operations * l->size) / seconds / 1e6, l->samples_ns[middle] / 1e3,
                l->samples_ns[late] / 1e3, cpu_us / (double)l->operations);
+        fflush(stdout);
     }
     free(l->samples_ns);
     return count > 0;

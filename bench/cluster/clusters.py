@@ -1,5 +1,6 @@
 """Three-node clusters on this machine, their disks and their loads: what the benchmarks share."""
 
+import contextlib
 import glob
 import http.client
 import json
@@ -9,6 +10,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from statistics import mean
 from typing import Any, Callable, Iterable, Optional
 
 # pattern, bytes of an operation, depth
@@ -16,6 +18,9 @@ ROWS = {
     "write-1": ("randwrite", 4096, 1),
     "write-32": ("randwrite", 4096, 32),
     "write-128": ("randwrite", 4096, 128),
+    "writers-1": ("randwrite", 4096, 1),
+    "writers-32": ("randwrite", 4096, 32),
+    "writers-128": ("randwrite", 4096, 128),
     "read-1": ("randread", 4096, 1),
     "read-32": ("randread", 4096, 32),
     "read-128": ("randread", 4096, 128),
@@ -23,7 +28,10 @@ ROWS = {
     "seqread": ("read", 4 << 20, 4),
     "used": ("read", 4 << 20, 4),  # after random overwrites: used.py
 }
+HOSTS = (1, 2, 3)
 IMAGE, CODED = "bench", "coded"
+LOG_PARTS = 4  # `disk add --log-blocks` accepts up to a quarter of a disk
+SPARE_BYTES = 2 << 30  # of memory, for the processes
 PrepareDisk = Optional[Callable[[str], None]]
 Figures = dict[str, float]
 
@@ -35,10 +43,16 @@ def run(argv: list[str]) -> str:
     return result.stdout
 
 
+def is_on_every_host(row: str) -> bool:
+    """Each host then has a client with the row's depth, and with an image of its own."""
+    return row.startswith("writers")
+
+
 def label(row: str) -> str:
     pattern, size, depth = ROWS[row]
     amount = f"{size >> 20} MiB" if size >> 20 else f"{size >> 10} KiB"
-    return f"{pattern.removeprefix('rand')} {amount}, depth {depth}" + (", aged image" if row == "used" else "")
+    remark = ", aged image" if row == "used" else " on every host" if is_on_every_host(row) else ""
+    return f"{pattern.removeprefix('rand')} {amount}, depth {depth}{remark}"
 
 
 def table(head: list[str], rows: Iterable[list[str]]) -> str:
@@ -56,16 +70,57 @@ def load_options(row: str, seconds: float) -> list[str]:
     return ["--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time", str(seconds)]
 
 
-def measure_load(argv: list[str], server_pids: list[int]) -> Figures:
-    """The figures that a program in bench/block prints last, and the servers' CPU time for each operation."""
-    before = cpu_seconds(server_pids)
-    figures: Figures = json.loads(run(argv).splitlines()[-1])
-    return figures | {"nodes_cpu_us": round((cpu_seconds(server_pids) - before) * 1e6 / figures["operations"], 1)}
+def tcp_segments(pids: list[int]) -> int:
+    """Those received in the network namespaces of `pids`. A large send that the kernel never splits counts once."""
+    def received(pid: int) -> int:
+        names, values = (line.split() for line in Path(f"/proc/{pid}/net/snmp").read_text().splitlines() if line.startswith("Tcp:"))
+        return int(values[names.index("InSegs")])
+
+    return sum(map(received, {os.readlink(f"/proc/{pid}/ns/net"): pid for pid in pids}.values()))
+
+
+def read_line(client: "subprocess.Popen[bytes]") -> bytes:
+    assert client.stdout is not None
+    return client.stdout.readline() or sys.exit(f"FAILED: {client.args!r}: exit {client.wait()}")
+
+
+def combine(clients: list[Figures]) -> Figures:
+    """Rates add up, and the latencies are the mean of the clients'."""
+    totals = {name: sum(one[name] for one in clients) for name in ("operations", "iops", "mb_per_s")}
+    latencies = {name: mean(one[name] for one in clients) for name in ("median_us", "p99_us")}
+    cpu_us = sum(one["client_cpu_us"] * one["operations"] for one in clients)
+    return totals | latencies | {"client_cpu_us": cpu_us / totals["operations"]}
+
+
+def measure_load(commands: list[list[str]], server_pids: list[int]) -> Figures:
+    """Runs programs of bench/block together. Adds the servers' CPU time and the TCP segments of an operation to their figures."""
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(subprocess.Popen([*argv, "--paused", "1"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+                   for argv in commands]
+        for client in clients:
+            stack.callback(client.kill)
+        for client in clients:
+            read_line(client)
+        cpu, segments = cpu_seconds(server_pids), tcp_segments(server_pids)
+        for client in clients:
+            assert client.stdin is not None
+            client.stdin.close()
+        figures = combine([json.loads(read_line(client)) for client in clients])
+        figures["nodes_cpu_us"] = (cpu_seconds(server_pids) - cpu) * 1e6 / figures["operations"]
+        figures["segments"] = (tcp_segments(server_pids) - segments) / figures["operations"]
+        for client in clients:
+            if client.wait() != 0:
+                sys.exit(f"FAILED: {client.args!r}: exit {client.returncode}")
+    return {name: round(value, 2) for name, value in figures.items()}
 
 
 def write_all_over(path: str) -> None:
     """Allocate and write every block, as on a device. Otherwise the first write of each costs several times more."""
     run(["dd", f"if={path}", f"of={path}", "bs=1M", "conv=notrunc,fsync"])
+
+
+def available_bytes() -> int:
+    return int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0]) << 10
 
 
 class LoopDevices:
@@ -77,6 +132,8 @@ class LoopDevices:
 
     def put_in_place_of(self, path: str) -> None:
         backing = os.path.join(self.directory, f"loop{len(self.devices)}")
+        if available_bytes() < os.path.getsize(path) + SPARE_BYTES:  # the OOM killer could not free these files
+            sys.exit("FAILED: the disks do not fit into memory: choose fewer setups, or a smaller --image-mib")
         write_all_over(path)
         os.rename(path, backing)
         self.devices.append(run(["losetup", "--find", "--show", backing]).strip())
@@ -113,7 +170,7 @@ class Namespaces:
         for name in self.names:
             run(["ip", "netns", "add", name])
         self.ip(0, "link add bridge0 type bridge", "link set bridge0 up")
-        for number in (1, 2, 3):
+        for number in HOSTS:
             self.ip(number, f"link add eth0 type veth peer name port{number} netns {self.names[0]}",
                     f"addr add {self.address(number)}/24 dev eth0", "link set eth0 up", "link set lo up")
             self.ip(0, f"link set port{number} master bridge0 up")
@@ -225,11 +282,11 @@ class Cluster(Processes):
 
 
 class Hosts(Cluster):
-    """Each node has a network namespace and an address of its own, and `disks` OSDs."""
+    """Each node has a network namespace and an address of its own, and `disks` OSDs with the largest log that they allow."""
 
     def __init__(self, skerry: str, directory: str, size: int, prepare_disk: PrepareDisk = None, tls: str = "on",
-                 disks: int = 1) -> None:
-        self.namespaces, self.disks = Namespaces(os.path.basename(directory)), disks
+                 disks: int = 1, loops: str = "auto") -> None:
+        self.namespaces, self.disks, self.loops = Namespaces(os.path.basename(directory)), disks, loops
         super().__init__(skerry, directory, size, prepare_disk, tls)
 
     def on_host(self, argv: list[str], number: int = 1) -> list[str]:
@@ -242,19 +299,22 @@ class Hosts(Cluster):
         skerry = self.command(number=number)
         run([*skerry, *enter, "--name", f"n{number}", "--listen", f"{address}:7400"])
         self.configure(home)
-        self.nodes[-1]["pid"] = self.spawn([*skerry, "node", "--nbd", self.nodes[-1]["nbd"], "--nvme", f"{address}:4420"])
+        self.nodes[-1]["pid"] = self.spawn([
+            "env", f"SKERRY_DISK_LOOPS={self.loops}",  # 0.5 would refuse the option
+            *skerry, "node", "--nbd", self.nodes[-1]["nbd"], "--nvme", f"{address}:4420"])
         self.wait_for(home, lambda: subprocess.run([*skerry, "node", "list"], capture_output=True, check=False).returncode == 0)
 
     def start(self, size: int, prepare_disk: PrepareDisk) -> None:
         self.namespaces.create()
-        for number in (1, 2, 3):
+        for number in HOSTS:
             self.add_node(number)
         for node in self.nodes:
             for disk in (f"{node['dir']}.disk{number}" for number in range(self.disks)):
                 run(["truncate", "--size", str(size), disk])
                 if prepare_disk is not None:
                     prepare_disk(disk)
-                run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
+                run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk),
+                     "--log-blocks", str(size // 4096 // LOG_PARTS)])
         self.wait_for("the pool", self.is_balanced)
         if self.tls != "off":
             self.wait_for("TLS", lambda: all(os.path.exists(node["dir"] + "/encrypted") for node in self.nodes))

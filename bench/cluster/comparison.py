@@ -1,25 +1,28 @@
 """The results of `bench/run.sh --vitastor` in Markdown: for each group of networks, Skerry's setups beside Vitastor."""
 
-import itertools
 from statistics import median
 from typing import Any, NamedTuple
 
 from clusters import ROWS, label, table
-from report import INTRODUCTION, Cells, Rounds, cpu, middle, number, rate, unit
+from report import INTRODUCTION, Cells, Rounds, cpu, middle, number, rate, ratios, segments, unit
 from setups import CLIENTS, NETWORKS, Setup
 
 PAGE_HEAD = """# Skerry beside Vitastor
 
 Both systems ran on the same hosts and disks, in interleaved rounds ([method](method.md#beside-vitastor)).
 """
-LEGEND = """Bold figures are Skerry's rate divided by Vitastor's in the same round. Vitastor {vitastor} does not encrypt.
-For reads, its column has the faster of its two ways: from the primary, or from the local replica (marked "local").
+LEGEND = """Vitastor {vitastor} ran twice: *plain*, which is its default, and *encrypted* with AES-GCM.
+Skerry uses TLS between hosts, unless a column says otherwise.
+A ratio divides Skerry's rate by the other's in the same round, and is **bold** where Skerry loses.
+For reads, Vitastor has the faster of its two ways: from the primary, or from the local replica (marked "local").
 """
+MODES = ("plain", "encrypted")  # the sides of Vitastor's cells
 
 
 class Column(NamedTuple):
     title: str
     rounds: dict[str, Rounds]  # by row
+    local_rows: frozenset[str] = frozenset()
 
 
 def peer_name(group: str, pool: str) -> str:
@@ -31,46 +34,48 @@ def peer_pool(setup: Setup) -> str:
     return "3" if setup.pool == "lead" else setup.pool
 
 
-def columns_of(result: dict[str, Any], setups: list[Setup]) -> list[Column]:
-    columns = []
-    for side, setup in itertools.product(("build", "baseline"), setups):
-        words = [CLIENTS[setup.client], "no TLS" if NETWORKS[setup.network].tls == "off" else "TLS"]
-        words += ["`--lead`"] * (setup.pool == "lead") + [result["baseline"]] * (side == "baseline")
-        rounds = {row: cell[side] for row, cell in result["cells"][str(setup)].items() if side in cell}
-        if rounds and (setup.client, side) != ("nvme", "baseline"):  # that baseline is this build's NBD
-            columns.append(Column(", ".join(words), rounds))
-    return columns
+def column_of(result: dict[str, Any], setup: Setup, side: str) -> Column:
+    words = [CLIENTS[setup.client]] + ["no TLS"] * (NETWORKS[setup.network].tls == "off") + ["`--lead`"] * (setup.pool == "lead")
+    words += [result["baseline"]] if side == "baseline" else ["a loop for each disk"] * setup.has_loop_per_disk
+    return Column(", ".join(words), {row: cell[side] for row, cell in result["cells"][str(setup)].items() if side in cell})
 
 
-def best_of_peer(cells: Cells, group: str, pool: str, row: str) -> tuple[Rounds, str]:
-    """Vitastor's rounds, and a mark if they are of its local reads."""
-    ways = [(cells[peer_name(group, pool)][row]["build"], "")]
-    if pool == "3" and row in cells.get(peer_name(group, "local"), {}):
-        ways.append((cells[peer_name(group, "local")][row]["build"], " (local)"))
-    return max(ways, key=lambda way: rate(row, way[0]))
+def peer_column(cells: Cells, group: str, pool: str, mode: str) -> Column:
+    rounds = {row: cell[mode] for row, cell in cells[peer_name(group, pool)].items()}
+    local = {row: cell[mode] for row, cell in cells.get(peer_name(group, "local"), {}).items()
+             if pool == "3" and rate(row, cell[mode]) > rate(row, rounds[row])}
+    return Column(f"Vitastor, {mode}", rounds | local, frozenset(local))
 
 
-def relative_rate(row: str, ours: Rounds, theirs: Rounds) -> str:
-    ratios = [mine["mb_per_s"] / other["mb_per_s"] for mine, other in zip(ours, theirs)]
-    return f"{number(rate(row, ours))} **{median(ratios):.2f}**"
+def relative_rates(row: str, ours: Column, others: list[Column]) -> str:
+    if row not in ours.rounds:
+        return ""
+    values = (round(median(ratios(ours.rounds[row], other.rounds[row], "mb_per_s")), 2) for other in others)
+    return "; ".join(f"**{value:.2f}**" if value < 1 else f"{value:.2f}" for value in values)
 
 
-def costs(rounds: Rounds) -> str:
-    return f"{number(middle(rounds, 'median_us'))}; {cpu(rounds)}"
+def own_rate(row: str, column: Column) -> str:
+    return number(rate(row, column.rounds[row])) + " (local)" * (row in column.local_rows) if row in column.rounds else ""
+
+
+def costs(row: str, column: Column) -> str:
+    rounds = column.rounds.get(row)
+    return f"{number(middle(rounds, 'median_us'))}; {cpu(rounds)}; {segments(rounds)}" if rounds else ""
 
 
 def section(result: dict[str, Any], group: str, pool: str, setups: list[Setup]) -> str:
-    columns = columns_of(result, setups)
-    rate_lines, cost_lines = [], []
-    for row in (row for row in ROWS if row in result["cells"].get(peer_name(group, pool), {})):
-        theirs, mark = best_of_peer(result["cells"], group, pool, row)
-        ours = [column.rounds.get(row) for column in columns]
-        rate_lines.append([f"{label(row)}, {unit(row)}", number(rate(row, theirs)) + mark,
-                           *(relative_rate(row, rounds, theirs) if rounds else "" for rounds in ours)])
-        cost_lines.append([label(row), *(costs(rounds) if rounds else "" for rounds in (theirs, *ours))])
-    head = ["Vitastor", *(column.title for column in columns)]
-    return "\n".join([f"## {3 * NETWORKS[group].disks} OSDs, {'three replicas' if pool == '3' else pool}\n",
-                      table(["rate", *head], rate_lines), table(["median µs; CPU µs", *head], cost_lines)])
+    peers = [peer_column(result["cells"], group, pool, mode) for mode in MODES]
+    ours, released = ([column_of(result, setup, side) for setup in setups] for side in ("build", "baseline"))
+    pairs = [(column.title, column, peers) for column in ours]
+    pairs += [(f"{column.title} ÷ {result['baseline']}", column, [old]) for column, old in zip(ours, released) if old.rounds]
+    columns = [column for column in (*peers, *ours, *released) if column.rounds]
+    titles, rows = [column.title for column in columns], [row for row in ROWS if row in peers[0].rounds]
+    return "\n".join([
+        f"## {3 * NETWORKS[group].disks} OSDs, {'three replicas' if pool == '3' else pool}\n",
+        table(["÷ Vitastor: plain; encrypted", *(title for title, _, _ in pairs)],
+              ([label(row), *(relative_rates(row, column, others) for _, column, others in pairs)] for row in rows)),
+        table(["rate", *titles], ([f"{label(row)}, {unit(row)}", *(own_rate(row, column) for column in columns)] for row in rows)),
+        table(["median µs; CPU µs; segments", *titles], ([label(row), *(costs(row, column) for column in columns)] for row in rows))])
 
 
 def page(result: dict[str, Any], setups: list[Setup]) -> str:

@@ -2,10 +2,11 @@
 
 A SETUP is CLIENT/NETWORK/POOL, where * matches anything. SETUP:ROW,ROW limits a setup to some rows.
 
-  CLIENT   lib (libskerry), caller (libskerry in its caller's loop), nbd, vhost,
-           nvme (compared with this build's NBD instead of a release)
+  CLIENT   lib (libskerry), caller (libskerry in its caller's loop), nbd, vhost, nvme;
+           the last three are compared with lib instead of a release, if that is measured too
   NETWORK  hosts (default settings, a network namespace for each node), nine (the same with three OSDs on each node),
-           hosts-plain and nine-plain (those with `tls = off`), tls (`tls = always`, on loopback), plain (loopback)
+           nine-loops (that with a loop for each disk), hosts-plain and nine-plain (with `tls = off`),
+           tls (`tls = always`, on loopback), plain (loopback)
   POOL     3 (replicas), lead (three replicas, with the primaries on the client's host; writes only), 2+1
 
 The default setups take about twenty minutes; '*' runs all. docs/benchmarks/method.md describes the method.
@@ -22,8 +23,8 @@ import shlex
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from operator import attrgetter
 from pathlib import Path
 from typing import Any, Callable, NamedTuple
 
@@ -32,16 +33,16 @@ import rebuild
 import report
 import used
 import vitastor
-from clusters import ROWS, Figures, load_options, run
+from clusters import LOG_PARTS, ROWS, Figures, is_on_every_host, load_options, run
 from contender import Contender
-from setups import NETWORKS, Selection, Setup, is_read, select
+from setups import LIBRARIES, NETWORKS, Selection, Setup, is_read, select
 
 ROOT = Path(__file__).resolve().parents[2]
 RELEASE = "481e98b6"
 DEFAULT_SETUPS = ["lib/hosts/3", "nbd/hosts/3", "nbd/nine/3"]
-VITASTOR_SETUPS = ["lib/nine*/3:write-1,write-32,write-128,read-32,read-128,seqwrite,seqread", "lib/nine*/lead:write-32,write-128",
-                   "caller/nine/3:write-1,write-32,read-32",
-                   "lib/hosts*/3:write-1,write-32,read-1,read-32,seqwrite,seqread", "nbd/hosts/3:seqread", "lib/hosts/2+1:seqread"]
+VITASTOR_SETUPS = ["lib/nine/3:write-1,write-32,write-128,writers-1,writers-32,writers-128,seqwrite,read-1,read-32,seqread",
+                   "lib/nine/lead:write-1,write-32,write-128,seqwrite", "lib/nine-loops/3:write-32,write-128"]
+DATA_MIB_MIN = 288  # of a disk, which gives it a log of 24 MiB
 ALL_ROWS = [*ROWS, rebuild.ROW]
 PATTERN_ORDER = ["read", "randread", "write", "randwrite"]  # random writes fragment an image, so they come last
 Options = argparse.Namespace
@@ -55,51 +56,73 @@ class Turn(NamedTuple):
     measure: Callable[[str], Figures]
 
 
+Starter = Callable[[contextlib.ExitStack], list[Turn]]  # starts one cluster, which the stack removes
+
+
 def measure_bare(options: Options, row: str) -> Figures:
     program = f"{options.build}/bench/bench_io_bare"
     client, nodes = run([program, "/dev/shm", "--wait", "poll", *load_options(row, options.seconds)]).splitlines()
     return {**json.loads(client), **json.loads(nodes)}
 
 
+def progress(text: str) -> None:
+    print(f"{time.strftime('%T')} {text}", file=sys.stderr, flush=True)
+
+
 def disk_bytes(options: Options, group: Selection) -> int:
     """All clusters of a group get the same disks, since the size of a disk determines that of its log."""
-    images = len({(setup.pool, setup.client == "nvme") for setup in group})
-    disks = NETWORKS[next(iter(group)).network].disks
-    return int(options.disk_mib or max((2 + images) * options.image_mib // disks, 256)) << 20
+    images = len({(setup.pool, setup.client == "nvme", is_on_every_host(row)) for setup, rows in group.items() for row in rows})
+    network = NETWORKS[next(iter(group)).network]
+    data_mib = max((2 + images) * options.image_mib // network.disks, DATA_MIB_MIN)
+    return int(options.disk_mib or (data_mib * LOG_PARTS // (LOG_PARTS - 1) if network.has_hosts else data_mib)) << 20
 
 
-def skerry_turns(options: Options, group: Selection, setups: list[Setup], stack: contextlib.ExitStack) -> list[Turn]:
-    """Starts the clusters for `setups`, which are those of the group that share a network."""
-    released = [setup for setup in setups if options.baseline and setup.client != "nvme" and not setup.is_variant]
-    ours = Contender(options, options.build, setups, disk_bytes(options, group), stack)
-    theirs = Contender(options, options.baseline, released, disk_bytes(options, group), stack) if released else ours
-    turns = []
-    for setup in setups:
-        if setup in released:
-            turns.append(Turn(str(setup), "baseline", group[setup], partial(theirs.measure, setup)))
-        elif options.baseline and setup.client == "nvme":
-            turns.append(Turn(str(setup), "baseline", group[setup], partial(ours.measure, setup._replace(client="nbd"))))
-        turns.append(Turn(str(setup), "build", group[setup], partial(ours.measure, setup)))
-    return turns
+def has_release(options: Options, setup: Setup) -> bool:
+    """Whether the last release runs beside a setup."""
+    if setup.client not in LIBRARIES and setup.library in options.selection:
+        return False
+    if setup.has_loop_per_disk:  # as 0.5 always has
+        return not setup._replace(network=setup.group).is_variant
+    return not options.vitastor and not setup.is_variant
 
 
-def vitastor_turns(options: Options, name: str, group: Selection, stack: contextlib.ExitStack) -> list[Turn]:
-    rows_of_pool: dict[str, list[str]] = {}
+def skerry_turns(options: Options, side: str, setups: Selection, size: int, stack: contextlib.ExitStack) -> list[Turn]:
+    contender = Contender(options, getattr(options, side), setups, size, stack)
+    return [Turn(str(setup), side, rows, partial(contender.measure, setup)) for setup, rows in setups.items()]
+
+
+def vitastor_turns(options: Options, name: str, group: Selection, mode: str, stack: contextlib.ExitStack) -> list[Turn]:
+    pools: dict[str, list[str]] = {}
     for setup, rows in group.items():
-        rows_of_pool.setdefault(comparison.peer_pool(setup), []).extend(rows)
-    if reads := [row for row in rows_of_pool.get("3", []) if is_read(row)]:
-        rows_of_pool["local"] = reads
-    peer = vitastor.Vitastor(options, NETWORKS[name].disks, list(rows_of_pool), stack)
-    return [Turn(comparison.peer_name(name, pool), "build", rows, partial(peer.measure, pool)) for pool, rows in rows_of_pool.items()]
+        pools.setdefault(comparison.peer_pool(setup), []).extend(rows)
+    if reads := [row for row in pools.get("3", []) if is_read(row)]:
+        pools["local"] = reads
+    peer = vitastor.Vitastor(options, NETWORKS[name].disks, pools, mode == "encrypted", stack)
+    return [Turn(comparison.peer_name(name, pool), mode, rows, partial(peer.measure, pool)) for pool, rows in pools.items()]
+
+
+def starters_of(options: Options, name: str, group: Selection) -> list[Starter]:
+    starters: list[Starter] = [partial(vitastor_turns, options, name, group, mode) for mode in comparison.MODES if options.vitastor]
+    for network in dict.fromkeys(setup.network for setup in group):
+        ours = {setup: rows for setup, rows in group.items() if setup.network == network}
+        theirs = {setup: rows for setup, rows in ours.items() if options.baseline and has_release(options, setup)}
+        starters += [partial(skerry_turns, options, side, setups, disk_bytes(options, group))
+                     for side, setups in (("baseline", theirs), ("build", ours)) if setups]
+    return starters
+
+
+def start_clusters(starters: list[Starter], stack: contextlib.ExitStack) -> list[Turn]:
+    """All at once, since a cluster that starts spends most of its time waiting."""
+    with ThreadPoolExecutor(len(starters)) as threads:
+        starts = [threads.submit(starter, stack.enter_context(contextlib.ExitStack())) for starter in starters]
+    return [turn for start in starts for turn in start.result()]
 
 
 def measure_group(options: Options, name: str, cells: report.Cells) -> None:
     group = {setup: rows for setup, rows in options.selection.items() if setup.group == name}
     with contextlib.ExitStack() as stack:
-        print(f"{name}: starting the clusters", file=sys.stderr, flush=True)
-        turns = vitastor_turns(options, name, group, stack) if options.vitastor else []
-        for _, setups in itertools.groupby(group, attrgetter("network")):
-            turns += skerry_turns(options, group, list(setups), stack)
+        progress(f"{name}: starting the clusters")
+        turns = start_clusters(starters_of(options, name, group), stack)
         rows = [row for row in ROWS if any(row in turn.rows for turn in turns)]
         if name == "plain" and not options.profile:
             turns.append(Turn("bare", "build", [row for row in rows if row != used.ROW], partial(measure_bare, options)))
@@ -107,7 +130,7 @@ def measure_group(options: Options, name: str, cells: report.Cells) -> None:
             for row in (row for row in rows if row in turn.rows):
                 cells.setdefault(turn.name, {}).setdefault(row, {})[turn.side] = []
         for row in sorted(rows, key=lambda row: (row == used.ROW, PATTERN_ORDER.index(ROWS[row][0]))):
-            print(f"{name}: {row}", file=sys.stderr, flush=True)
+            progress(f"{name}: {row}")
             for _ in range(options.rounds):
                 for turn in (turn for turn in turns if row in turn.rows):
                     cells[turn.name][row][turn.side].append(turn.measure(row))
@@ -128,7 +151,7 @@ def describe_machine() -> str:
 def build_release(build: str) -> str:
     tree = f"{build}/baseline-{RELEASE}"
     if not os.path.exists(f"{tree}/build/build.ninja"):
-        print(f"building release {RELEASE} in {tree}", file=sys.stderr, flush=True)
+        progress(f"building release {RELEASE} in {tree}")
         os.makedirs(tree, exist_ok=True)
         run(["git", "-C", str(ROOT), "archive", "-o", f"{tree}/source.tar", RELEASE])
         run(["tar", "-C", tree, "-xf", f"{tree}/source.tar"])
@@ -151,8 +174,8 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("--rows", type=lambda text: text.split(","), help=f"some of {','.join(ALL_ROWS)} (default: all)")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--seconds", type=float, default=1.5, help="of each measurement (default: %(default)s)")
-    parser.add_argument("--image-mib", type=int, default=256,
-                        help="a node's disks hold its images and two more (default: %(default)s)")
+    parser.add_argument("--image-mib", type=int,
+                        help="a node's disks hold its images and two more (default: 256, but 128 with --vitastor)")
     parser.add_argument("--disk-mib", type=int, help="give each of Skerry's disks this size instead; all are in RAM")
     parser.add_argument("--files", type=absolute, metavar="DIR", help="use files in DIR as disks, instead of loop devices")
     parser.add_argument("--vitastor", type=absolute, metavar="PREFIX", help="compare with the Vitastor in PREFIX, usually /usr")
@@ -168,6 +191,7 @@ def choose_rows(options: Options) -> None:
         raise ValueError(f"unknown row {row}")
     is_load_only = options.profile or options.vitastor  # the other rows are sequences that only Skerry's tables have
     rows = [row for row in options.rows or ALL_ROWS if not is_load_only or row not in (used.ROW, rebuild.ROW)]
+    rows = [row for row in rows if not options.profile or not is_on_every_host(row)]  # perf follows one client
     options.rebuilds = rebuild.ROW in rows and not all(":" in setup for setup in options.setups or [""])
     options.selection = select(options.setups or (VITASTOR_SETUPS if options.vitastor else DEFAULT_SETUPS),
                                [row for row in rows if row != rebuild.ROW])
@@ -183,6 +207,8 @@ def parse() -> Options:
         options.vitastor = options.vitastor and vitastor.find(options.vitastor)
     except (ValueError, FileNotFoundError) as error:
         parser.error(f"{error}: see --help")
+    if options.image_mib is None:
+        options.image_mib = 128 if options.vitastor else 256  # its five clusters must fit into memory
     has_hosts = [NETWORKS[setup.network].has_hosts for setup in options.selection]
     if options.rounds < 1 or options.seconds <= 0 or options.image_mib < 16:
         parser.error("--rounds and --seconds must be positive, and --image-mib at least 16")
@@ -191,7 +217,7 @@ def parse() -> Options:
     if os.geteuid() != 0 and (not options.files or any(has_hosts)):
         parser.error("loop devices and namespaces need root; without it, use --files /dev/shm and the network `tls` or `plain`")
     clients = {setup.client for setup in options.selection}
-    needed = ["skerry", "libskerry.so.1"] if clients & {"lib", "caller"} else ["skerry"]
+    needed = ["skerry", "libskerry.so.1"] if clients & set(LIBRARIES) else ["skerry"]
     for build, name in itertools.product((options.build, options.baseline or options.build), needed):
         if not os.path.exists(f"{build}/{name}"):
             parser.error(f"{build}/{name} is missing: run `ninja -C {build} all libskerry`")
@@ -215,7 +241,7 @@ def report_result(options: Options, result: dict[str, Any]) -> None:
         if options.publish:
             (folder / "vitastor.md").write_text(text)
     else:
-        text = report.profiles(result["cells"]) if options.profile else report.speeds(result, bool(options.baseline))
+        text = report.profiles(result["cells"]) if options.profile else report.speeds(result)
         if options.publish:
             report.publish(result, folder)
     print(text)
@@ -230,10 +256,10 @@ def on_terminate(*_: object) -> None:
 def main() -> None:
     options = parse()
     signal.signal(signal.SIGTERM, on_terminate)
-    for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG"):
+    for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG", "SKERRY_DISK_LOOPS"):
         os.environ.pop(name, None)
     if not options.baseline and (options.vitastor or not options.publish):
-        needs_release = options.rebuilds or any(setup.client != "nvme" and not setup.is_variant for setup in options.selection)
+        needs_release = options.rebuilds or any(has_release(options, setup) for setup in options.selection)
         options.baseline = build_release(options.build) if needs_release else options.build
     result: dict[str, Any] = {
         "machine": describe_machine(), "options": describe_options(options), "disks": "files" if options.files else "loop devices",

@@ -4,9 +4,10 @@ import fnmatch
 import itertools
 from typing import NamedTuple
 
-from clusters import ROWS
+from clusters import ROWS, is_on_every_host
 
 CLIENTS = {"lib": "libskerry", "caller": "libskerry in its caller's loop", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
+LIBRARIES = ("lib", "caller")  # the other clients use a gateway
 POOLS = {"3": "three replicas", "lead": "three replicas, --lead", "2+1": "2+1"}
 
 
@@ -16,10 +17,12 @@ class Network(NamedTuple):
     tls: str  # the nodes' setting
     disks: int = 1  # of each node
     has_hosts: bool = True  # or else everything is on loopback
+    loops: str = "auto"  # the nodes' setting `disk_loops`
 
 
 NETWORKS = {
     "nine": Network("Nine OSDs, TLS between hosts", "nine", "on", disks=3),
+    "nine-loops": Network("Nine OSDs, TLS between hosts, a loop for each disk", "nine", "on", disks=3, loops="per-disk"),
     "nine-plain": Network("Nine OSDs, no TLS", "nine", "off", disks=3),
     "hosts": Network("Three OSDs, TLS between hosts", "hosts", "on"),
     "hosts-plain": Network("Three OSDs, no TLS", "hosts", "off"),
@@ -50,8 +53,22 @@ class Setup(NamedTuple):
 
     @property
     def is_variant(self) -> bool:
-        """A variant changes a default to show what that default costs. No earlier release runs beside it."""
+        """A variant changes a default to show what that default costs."""
         return self.client == "caller" or self.pool == "lead" or self.network != self.group
+
+    @property
+    def has_loop_per_disk(self) -> bool:
+        return NETWORKS[self.network].loops == "per-disk"
+
+    @property
+    def library(self) -> "Setup":
+        """What a gateway is compared with, if that is measured too."""
+        return self._replace(client="lib")
+
+    def has_row(self, row: str) -> bool:
+        if is_on_every_host(row):
+            return self.client in LIBRARIES and self.pool == "3" and NETWORKS[self.network].has_hosts
+        return self.pool != "lead" or not is_read(row)  # reads are local, so --lead does not change them
 
 
 ALL = [Setup(client, network, pool) for network, pool, client in itertools.product(NETWORKS, POOLS, CLIENTS)]
@@ -63,9 +80,9 @@ def is_read(row: str) -> bool:
 
 
 def select(patterns: list[str], rows: list[str]) -> Selection:
-    """A pattern is SETUP or SETUP:ROW,ROW, and gets only those of its rows that are in `rows`.
+    """A pattern is SETUP or SETUP:ROW,ROW, and gets only those of its rows that are in `rows` and that the setup has.
 
-    Reads are local, so they are the same with --lead, and are left out there. Raises ValueError for an unknown name.
+    Raises ValueError for an unknown name.
     """
     chosen: dict[Setup, set[str]] = {}
     for pattern in patterns:
@@ -75,6 +92,6 @@ def select(patterns: list[str], rows: list[str]) -> Selection:
         if not matches or not set(own_rows) <= set(ROWS):
             raise ValueError(f"unknown setup or row in {pattern}")
         for setup in matches:
-            chosen.setdefault(setup, set()).update(row for row in own_rows if setup.pool != "lead" or not is_read(row))
+            chosen.setdefault(setup, set()).update(filter(setup.has_row, own_rows))
     selection = {setup: [row for row in rows if row in chosen.get(setup, ())] for setup in ALL}
     return {setup: own_rows for setup, own_rows in selection.items() if own_rows}

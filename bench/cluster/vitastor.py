@@ -1,4 +1,4 @@
-"""An installed Vitastor 3.0 in bench/run.sh, on the same kind of hosts and disks as Skerry.
+"""An installed Vitastor 3.2 in bench/run.sh, on the same kind of hosts and disks as Skerry.
 
 The first host has etcd, the monitor and the client. The cluster is configured through etcd, as Vitastor's own tests do, because
 `vitastor-disk` needs udev and systemd.
@@ -16,9 +16,9 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from clusters import Figures, LoopDevices, Namespaces, Processes, load_options, measure_load, run, write_all_over
+from clusters import (HOSTS, Figures, LoopDevices, Namespaces, Processes, is_on_every_host, load_options, measure_load, run,
+                      write_all_over)
 
-HOSTS = (1, 2, 3)
 PGS = 64
 METADATA_BYTES = 160 << 20  # `vitastor-disk` takes 1 GiB, which such small disks do not need
 ETCD = f"http://{Namespaces.address(1)}:2379"
@@ -39,6 +39,23 @@ class Installation(NamedTuple):
     version: str
 
 
+class Image(NamedTuple):
+    pool: str
+    inode: int
+    mib: int
+    host: int = HOSTS[0]  # of its client
+
+
+def encryption_config(directory: str) -> dict[str, str]:
+    """AES-GCM for whole messages, and no connection without it. Each self-signed certificate is its own authority."""
+    for name in ("osd", "client"):
+        run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
+             "-keyout", f"{directory}/{name}.key", "-out", f"{directory}/{name}.crt"])
+    files = {"osd_cert": "osd.crt", "osd_pkey": "osd.key", "osd_ca": "osd.crt",
+             "cert": "client.crt", "pkey": "client.key", "client_ca": "client.crt"}
+    return {name: f"{directory}/{file}" for name, file in files.items()} | {"proto_checksums": "gcm", "force_proto_checksums": "gcm"}
+
+
 def find(prefix: str) -> Installation:
     """Raises FileNotFoundError for the first part that is missing."""
     def below_prefix(*patterns: str) -> str:
@@ -46,7 +63,7 @@ def find(prefix: str) -> Installation:
             return path
         raise FileNotFoundError(f"{prefix}/{patterns[0]} is missing")
 
-    for program in ("etcd", "node", "lp_solve", "curl"):
+    for program in ("etcd", "node", "lp_solve", "curl", "openssl"):
         if shutil.which(program) is None:
             raise FileNotFoundError(f"Vitastor needs {program} on the PATH")
     return Installation(below_prefix("bin/vitastor-osd"), below_prefix("lib/vitastor/mon/mon-main.js"),
@@ -55,25 +72,33 @@ def find(prefix: str) -> Installation:
 
 
 class Vitastor(Processes):
-    """Three hosts with `disks` OSDs each, and a filled image in each of `pools`. `stack` removes them."""
+    """Three hosts with `disks` OSDs each, and the filled images that the rows of each of `pools` need. `stack` removes them."""
 
-    def __init__(self, options: argparse.Namespace, disks: int, pools: list[str], stack: contextlib.ExitStack) -> None:
+    def __init__(self, options: argparse.Namespace, disks: int, pools: dict[str, list[str]], is_encrypted: bool,
+                 stack: contextlib.ExitStack) -> None:
         super().__init__(stack.enter_context(
             tempfile.TemporaryDirectory(prefix="skerry-bench-", dir=options.files or "/dev/shm")))
-        self.options, self.pools, self.image_bytes = options, pools, options.image_mib << 20
+        self.options, self.pools = options, list(pools)
+        self.images = sorted({image for pool, rows in pools.items() for row in rows for image in self.images_of(pool, row)})
         self.installation: Installation = options.vitastor
         self.devices = stack.enter_context(contextlib.closing(LoopDevices(self.dir)))
         self.hosts = stack.enter_context(contextlib.closing(Namespaces(os.path.basename(self.dir))))
         stack.callback(self.stop)
         self.hosts.create()
         self.conf = f"{self.dir}/vitastor.conf"
-        Path(self.conf).write_text(json.dumps(CONFIG))
+        Path(self.conf).write_text(json.dumps(CONFIG | (encryption_config(self.dir) if is_encrypted else {})))
         self.start_etcd()
         self.start_osds(disks)
         self.start_monitor()
-        for pool in pools:
-            self.put(f"config/inode/{self.pool_id(pool)}/1", {"name": f"image{self.pool_id(pool)}", "size": self.image_bytes})
-            run(self.load_command(pool, ["--fill", "1", "--pattern", "write", "--size", "1M", "--depth", "8"]))
+        for image in self.images:
+            pool = self.pool_id(image.pool)
+            self.put(f"config/inode/{pool}/{image.inode}", {"name": f"image{pool}-{image.inode}", "size": image.mib << 20})
+            run(self.load_command(image, ["--fill", "1", "--pattern", "write", "--size", "1M", "--depth", "8"]))
+
+    def images_of(self, pool: str, row: str) -> list[Image]:
+        if is_on_every_host(row):
+            return [Image(pool, 1 + host, self.options.image_mib // len(HOSTS), host) for host in HOSTS]
+        return [Image(pool, 1, self.options.image_mib)]
 
     def pool_id(self, pool: str) -> int:
         return self.pools.index(pool) + 1
@@ -106,7 +131,7 @@ class Vitastor(Processes):
 
     def start_osds(self, disks: int) -> None:
         host_of = dict(enumerate(HOSTS * disks, 1))
-        size = METADATA_BYTES + (((4 * len(self.pools) + 2) * self.options.image_mib // (4 * disks) + 16) << 20)
+        size = METADATA_BYTES + (((sum(image.mib for image in self.images) + self.options.image_mib // 2) // disks + 16) << 20)
         for number, host in host_of.items():
             options = OSD_OPTIONS | {"osd_num": number, "config_path": self.conf, "bind_address": Namespaces.address(host),
                                      "data_device": self.add_disk(number, size)}
@@ -126,10 +151,11 @@ class Vitastor(Processes):
     def is_settled(self) -> bool:
         return [pg["state"] for pg in self.values("pg/state")] == [["active"]] * PGS * len(self.pools)
 
-    def load_command(self, pool: str, words: list[str]) -> list[str]:
+    def load_command(self, image: Image, words: list[str]) -> list[str]:
         return self.hosts.enter([f"{self.options.build}/bench/bench_base_vitastor_load", "--library", self.installation.library,
-                                 "--conf", self.conf, "--pool", str(self.pool_id(pool)), "--bytes", str(self.image_bytes), *words])
+                                 "--conf", self.conf, "--pool", str(self.pool_id(image.pool)), "--inode", str(image.inode),
+                                 "--bytes", f"{image.mib}M", *words], image.host)
 
     def measure(self, pool: str, row: str) -> Figures:
-        return measure_load(self.load_command(pool, load_options(row, self.options.seconds)),
+        return measure_load([self.load_command(image, load_options(row, self.options.seconds)) for image in self.images_of(pool, row)],
                             [process.pid for process in self.processes])
