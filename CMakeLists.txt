@@ -80,7 +80,7 @@ skerry_library(io skerry_base PkgConfig::URING PkgConfig::UV PkgConfig::BLKID Th
 if(HAVE_VERBS) # libibverbs is loaded by who uses it (io/verbs_device.c), so only its headers are needed
   set_property(SOURCE src/io/verbs_device.c PROPERTY COMPILE_DEFINITIONS SKERRY_VERBS)
 endif()
-skerry_library(net skerry_io PkgConfig::GNUTLS PkgConfig::HOGWEED)
+skerry_library(net skerry_io PkgConfig::GNUTLS PkgConfig::GCRYPT PkgConfig::HOGWEED)
 skerry_library(raft skerry_net raft)
 skerry_library(meta skerry_raft PkgConfig::SQLITE msgpack PkgConfig::JANSSON)
 skerry_library(store skerry_io PkgConfig::GNUTLS)
@@ -146,7 +146,7 @@ add_library(libskerry SHARED EXCLUDE_FROM_ALL ${lib_sources})
 foreach(target skerry_shared libskerry)
   target_compile_options(${target} PRIVATE -fPIC -fvisibility=hidden ${library_lto})
   target_link_libraries(${target} PRIVATE PkgConfig::URING PkgConfig::UV PkgConfig::ISAL PkgConfig::GNUTLS PkgConfig::HOGWEED
-                        PkgConfig::JANSSON msgpack Threads::Threads)
+                        PkgConfig::GCRYPT PkgConfig::JANSSON msgpack Threads::Threads)
 endforeach()
 target_include_directories(skerry_shared SYSTEM PRIVATE # only for files that the linker leaves out
   $<TARGET_PROPERTY:PkgConfig::BLKID,INTERFACE_INCLUDE_DIRECTORIES> $<TARGET_PROPERTY:PkgConfig::SQLITE,INTERFACE_INCLUDE_DIRECTORIES>

@@ -15,6 +15,7 @@ endmacro()
 skerry_require(URING liburing>=2.3)
 skerry_require(ISAL libisal>=2.30)
 skerry_require(GNUTLS gnutls>=3.7)
+skerry_require(GCRYPT libgcrypt>=1.10)
 skerry_require(HOGWEED hogweed>=3.8 gmp>=6.2)
 skerry_require(NETTLE nettle>=3.8)
 skerry_require(UV libuv>=1.44.2) # before 1.44, uv_backend_timeout() ignores changed watches, and src/io/embed.c would hang

@@ -4,7 +4,7 @@
 
 # gcc uses make to run link-time optimisation in parallel.
 PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build make pkg-config liburing-dev libisal-dev libgnutls28-dev
-libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
+libgcrypt20-dev libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
 libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgmp-dev libibverbs-dev
 libzstd-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler tar gzip"
 PACKAGES_DEB="dpkg-dev file"
@@ -31,6 +31,7 @@ libc6-dev            -
 libcmocka-dev        libcmocka-devel      library  cmocka
 libcurl4-gnutls-dev  libcurl-devel        library  libcurl
 libexpat1-dev        expat-devel          library  expat
+libgcrypt20-dev      libgcrypt-devel      library  libgcrypt
 libgmp-dev           gmp-devel            library  gmp
 libgnutls28-dev      gnutls-devel         library  gnutls
 libibverbs-dev       rdma-core-devel      library  libibverbs

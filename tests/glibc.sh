@@ -10,8 +10,8 @@ cd "$(dirname "$0")/.."
 command -v micromamba >/dev/null || { echo "skipped: no micromamba"; exit 77; }
 
 packages=(sysroot_linux-64=2.34 gcc_linux-64=14 cmocka=2.0 expat=2.8 gmp=6.3 gnutls=3.8 isa-l=2.32 jansson=2.15 libcurl=8
-    libmicrohttpd=1.0 libnfs=6.0 libnghttp2=1.68 libnl=3.11 libsqlite=3.54 liburing=2.14 libuv=1.52 msgpack-c=6.1 nettle=3.10
-    protobuf-c=1.5 util-linux=2.42 zstd=1.5 zlib)
+    libgcrypt-devel=1.12 libmicrohttpd=1.0 libnfs=6.0 libnghttp2=1.68 libnl=3.11 libsqlite=3.54 liburing=2.14 libuv=1.52
+    msgpack-c=6.1 nettle=3.10 protobuf-c=1.5 util-linux=2.42 zstd=1.5 zlib)
 build="build-glibc"
 prefix=$PWD/$build/conda
 target=x86_64-conda-linux-gnu

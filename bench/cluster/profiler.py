@@ -15,7 +15,8 @@ KERNEL = {
     "TCP, receiving": {"tcp_recvmsg"},
     "disks": {"vfs_writev", "vfs_readv", "io_write", "io_read", "blk_finish_plug"},
 }
-LIBRARIES = {"libc.": "libc (mostly copies)", "libisal": "checksums, erasure coding", "libgnutls": "GnuTLS", "libnettle": "GnuTLS"}
+LIBRARIES = {"libc.": "libc (mostly copies)", "libisal": "checksums, erasure coding", "libgnutls": "GnuTLS", "libnettle": "GnuTLS",
+             "libgcrypt": "libgcrypt"}
 
 
 def layer_of(stack: list[tuple[str, str]]) -> str:

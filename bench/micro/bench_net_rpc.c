@@ -10,7 +10,6 @@
  * quarter of a second each, so that what else the machine does meets both; the figures are medians.
  */
 
-#include <gnutls/crypto.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +21,7 @@
 #include "io/verbs.h"
 #include "net/rpc.h"
 #include "net/tls.h"
+#include "net/tls_record.h"
 
 enum {
     DEPTH_MAX = 32,
@@ -245,22 +245,22 @@ static double median(double *values, uint32_t count)
 /* CPU time to encrypt and decrypt `len` bytes in records, with everything in the cache. */
 static double cipher_us(uint32_t len)
 {
-    enum { RECORD = 16 << 10, TAG = 16, TIMES = 2000 };
-    static uint8_t key[16], nonce[12], plain[RECORD], sealed[RECORD + TAG];
-    const uint32_t record = len < RECORD ? len : RECORD;
-    gnutls_aead_cipher_hd_t cipher;
+    enum { TIMES = 2000 };
+    static uint8_t plain[TLS_CONTENT_MAX], sealed[TLS_CONTENT_MAX + TLS_SEAL_EXTRA];
+    const uint32_t record = len < TLS_CONTENT_MAX ? len : TLS_CONTENT_MAX;
+    const struct iovec content = {plain, record};
+    /* With the same secret in both directions, it opens its own records. */
+    struct tls_records *records = tls_records_create(&(struct tls_records_config){
+        .cipher = GNUTLS_CIPHER_AES_128_GCM, .key_bytes_max = TLS_KEY_BYTES_MAX});
 
-    check(gnutls_aead_cipher_init(&cipher, GNUTLS_CIPHER_AES_128_GCM,
-                                  &(gnutls_datum_t){key, sizeof(key)}) == 0);
+    check(records != NULL);
     const clock_t begin = clock();
     for (int i = 0; i < TIMES; i++) {
-        size_t sealed_len = sizeof(sealed), plain_len = sizeof(plain);
-        check(gnutls_aead_cipher_encrypt(cipher, nonce, sizeof(nonce), NULL, 0, TAG, plain, record,
-                                         sealed, &sealed_len) == 0);
-        check(gnutls_aead_cipher_decrypt(cipher, nonce, sizeof(nonce), NULL, 0, TAG, sealed,
-                                         sealed_len, plain, &plain_len) == 0);
+        struct tls_source source = tls_source_make(&content, 1);
+        struct iovec wire = {sealed, tls_records_seal(records, &source, sealed)};
+        check(tls_records_open(records, &wire, plain, record) == record);
     }
-    gnutls_aead_cipher_deinit(cipher);
+    tls_records_destroy(records);
     return (double)(clock() - begin) * 1e6 / CLOCKS_PER_SEC / TIMES * len / record;
 }
 

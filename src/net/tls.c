@@ -11,9 +11,6 @@
 #include "net/authority.h"
 #include "net/token.h"
 
-/* AES-GCM is good for 2^24.5 full records under one key (RFC 8446, 5.5). */
-#define KEY_BYTES_MAX ((uint64_t)(16 << 10) << 24)
-
 #define PRIORITY                                                                               \
     "NONE:+VERS-TLS1.3:+MAC-ALL:+CTYPE-X509:+GROUP-X25519:+SIGN-ECDSA-SECP256R1-SHA256:+SIGN-" \
     "ECDSA-SHA256:"                                                                            \
@@ -128,14 +125,22 @@ bool net_tls_proves_key(const struct net_tls *t)
     return t != NULL && t->hosts.uses_key;
 }
 
+static struct net_tls *tls_allocate(void)
+{
+    struct net_tls *t = mem_zalloc(sizeof(*t)); /* lock: clear */
+
+    t->records_bytes_max = TLS_KEY_BYTES_MAX;
+    list_init(&t->conns);
+    return t;
+}
+
 int net_tls_create_host(const uint8_t seed[32], const struct grant *grant, struct net_tls **out)
 {
-    struct net_tls *t = mem_zalloc(sizeof(*t));
+    struct net_tls *t = tls_allocate();
 
     t->everywhere = true;
     t->is_demanded = true;
-    t->kernel_bytes_max = KEY_BYTES_MAX;
-    list_init(&t->conns);
+    t->kernel_bytes_max = TLS_KEY_BYTES_MAX;
     if (grant != NULL)
         t->sources.grant = *grant;
     const int result = gnutls_priority_init(&t->priority, PRIORITY, NULL) == 0
@@ -150,13 +155,12 @@ int net_tls_create_host(const uint8_t seed[32], const struct grant *grant, struc
 int net_tls_create(const uint8_t cluster[16], const uint8_t secret[32], bool everywhere,
                    struct net_tls **out)
 {
-    struct net_tls *t = mem_zalloc(sizeof(*t)); /* lock: clear */
+    struct net_tls *t = tls_allocate();
     struct keys keys;
 
     t->has_ca = true;
     t->everywhere = everywhere;
-    t->kernel_bytes_max = KEY_BYTES_MAX;
-    list_init(&t->conns);
+    t->kernel_bytes_max = TLS_KEY_BYTES_MAX;
     keys_init(&keys, secret);
     int result = net_tls_set_keys(t, cluster, &keys);
     gnutls_memset(&keys, 0, sizeof(keys));
@@ -176,14 +180,13 @@ int net_tls_create(const uint8_t cluster[16], const uint8_t secret[32], bool eve
 
 int net_tls_create_joiner(uint64_t token, const uint8_t token_secret[32], struct net_tls **out)
 {
-    struct net_tls *t = mem_zalloc(sizeof(*t));
+    struct net_tls *t = tls_allocate();
     char name[NET_TOKEN_NAME];
     uint8_t copy[32];
     const gnutls_datum_t key = {copy, sizeof(copy)};
 
     t->everywhere = true;
     t->is_demanded = true;
-    list_init(&t->conns);
     net_token_name(token, name);
     memcpy(copy, token_secret, sizeof(copy));
     *out = t;
@@ -206,11 +209,10 @@ void *net_tls_server_arg(gnutls_session_t session)
 struct net_tls *net_tls_create_server(int (*prepare)(void *arg, gnutls_session_t session),
                                       void *arg)
 {
-    struct net_tls *t = mem_zalloc(sizeof(*t));
+    struct net_tls *t = tls_allocate();
 
     t->prepare = prepare;
     t->prepare_arg = arg;
-    list_init(&t->conns);
     return t;
 }
 
@@ -240,6 +242,11 @@ void net_tls_destroy(struct net_tls *t)
 void net_tls_limit_kernel(struct net_tls *t, uint64_t bytes_max)
 {
     t->kernel_bytes_max = bytes_max;
+}
+
+void net_tls_limit_records(struct net_tls *t, uint64_t bytes_max)
+{
+    t->records_bytes_max = bytes_max;
 }
 
 void net_tls_turn_off(struct net_tls *t)

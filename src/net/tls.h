@@ -54,6 +54,9 @@ void net_tls_destroy(struct net_tls *t); /* all nets are destroyed; NULL is fine
 /* How much kernel TLS may send before its connection is replaced; with 0 it is not used. Before any net has `t`. */
 void net_tls_limit_kernel(struct net_tls *t, uint64_t bytes_max);
 
+/* How much net/tls_record.h may send before it changes its key; with 0, GnuTLS keeps the records. Likewise. */
+void net_tls_limit_records(struct net_tls *t, uint64_t bytes_max);
+
 void net_tls_demand(struct net_tls *t);
 
 /* It is never demanded, and nodes without a host key that encrypt are refused. Joiners and clients still may: a token works in no other

@@ -12,6 +12,7 @@
 #include "net/keys.h"
 #include "net/stage.h"
 #include "net/tls.h"
+#include "net/tls_record.h"
 
 /* What is shown and accepted at a time. Connections that began with it use it, so it stays until the end. */
 struct credentials {
@@ -41,7 +42,7 @@ struct net_tls {
                    gnutls_session_t session); /* NULL: members are served, by the above */
     void *prepare_arg;
     bool has_ca, everywhere, is_off;
-    uint64_t kernel_bytes_max;
+    uint64_t kernel_bytes_max, records_bytes_max;
     atomic_bool is_demanded;
     atomic_flag lock; /* for conns: held for a few instructions, when a connection comes or goes */
     struct list conns;
@@ -53,7 +54,11 @@ struct tls_conn {
     struct net_tls *tls;
     const struct credentials *credentials; /* NULL: a joiner's */
     struct list link;                      /* tls->conns */
-    gnutls_session_t session;
+    gnutls_session_t session;              /* NULL: it has handed over its keys, or TLS has ended */
+    struct tls_records *records;           /* NULL: GnuTLS or the kernel has the records */
+    struct tls_records_config keys; /* collected during the handshake, and wiped at its end */
+    char *key_name;                 /* see stage_key_name(); once the session is freed */
+    bool wants_short_records;       /* the client does, and only GnuTLS knows how short */
     struct loop *loop;
     struct loop_conn *conn; /* NULL: closed */
     struct task task;
@@ -75,13 +80,15 @@ struct tls_conn {
     /* What the owner waits for; NULL: nothing. */
     struct loop_op *receive, *send;
     uint8_t *receive_buf;
-    size_t receive_len, send_at, send_bytes; /* send_at: of the first iovec that is left */
-    const struct iovec *send_iov;
-    int send_count;
+    size_t receive_len, send_bytes;
+    struct tls_source unsent;
 };
 
 /* Creates c->session, without a transport. Returns 0, or an error of GnuTLS. */
 int tls_session_create(struct tls_conn *c);
+
+/* After the handshake: replaces c->session by c->records, if those can do all that was negotiated. */
+void tls_session_hand_over(struct tls_conn *c);
 
 /* The callback with which a server looks up the key of a join token. */
 int tls_session_on_token(gnutls_session_t session, const char *name, gnutls_datum_t *key);

@@ -1,9 +1,12 @@
-/* A connection's GnuTLS session: what it shows, whom it accepts, and what the peer has proven. */
+/* A connection's GnuTLS session: what it shows, whom it accepts, what the peer has proven, and the keys that it hands over. */
 
 #include "net/tls_internal.h"
 
+#include <endian.h>
 #include <gnutls/x509.h>
+#include <string.h>
 
+#include "base/pool.h"
 #include "io/socket.h"
 #include "net/token.h"
 
@@ -60,6 +63,80 @@ const struct stage_peer *stage_peer(const struct stage *s)
     return s->tls != NULL ? &s->tls->peer : NULL;
 }
 
+/* ---- Handing over the keys ---- */
+
+static int on_secret(gnutls_session_t session, gnutls_record_encryption_level_t level,
+                     const void *receive, const void *send, size_t size)
+{
+    struct tls_conn *c = gnutls_session_get_ptr(session);
+
+    if (level != GNUTLS_ENCRYPTION_LEVEL_APPLICATION || c->state != TLS_SHAKING ||
+        size > TLS_SECRET_MAX)
+        return 0;
+    if (receive != NULL)
+        memcpy(c->keys.receive.secret, receive, size);
+    if (send != NULL)
+        memcpy(c->keys.send.secret, send, size);
+    return 0;
+}
+
+/* A limit in the second extension counts the content type too (RFC 8449). */
+static int on_extension(void *arg, unsigned type, const unsigned char *data, unsigned size)
+{
+    enum { MAX_FRAGMENT_LENGTH = 1, RECORD_SIZE_LIMIT = 28 };
+    struct tls_conn *c = arg;
+
+    if (type == MAX_FRAGMENT_LENGTH ||
+        (type == RECORD_SIZE_LIMIT && (size != 2 || (data[0] << 8 | data[1]) <= TLS_CONTENT_MAX)))
+        c->wants_short_records = true;
+    return 0;
+}
+
+/* GnuTLS does not tell how long its records may be. Only clients limit that, since every server is ours. */
+static int on_client_hello(gnutls_session_t session, unsigned type, unsigned when,
+                           unsigned is_incoming, const gnutls_datum_t *message)
+{
+    struct tls_conn *c = gnutls_session_get_ptr(session);
+
+    (void)type;
+    (void)when;
+    if (is_incoming &&
+        gnutls_ext_raw_parse(c, on_extension, message, GNUTLS_EXT_RAW_FLAG_TLS_CLIENT_HELLO) < 0)
+        c->wants_short_records = true; /* for all we know */
+    return 0;
+}
+
+static bool session_sequence(gnutls_session_t session, bool is_read, uint64_t *out)
+{
+    uint64_t sequence = 0;
+    const int error =
+        gnutls_record_get_state(session, is_read, NULL, NULL, NULL, (uint8_t *)&sequence);
+
+    *out = be64toh(sequence);
+    return error == 0;
+}
+
+/* GnuTLS pulls no byte beyond the record that it needs, so what has followed the handshake is still in `in`. */
+void tls_session_hand_over(struct tls_conn *c)
+{
+    c->keys.cipher = gnutls_cipher_get(c->session);
+    c->keys.is_server = c->is_server;
+    c->keys.key_bytes_max = c->tls->records_bytes_max;
+    if (c->keys.key_bytes_max > 0 && gnutls_protocol_get_version(c->session) == GNUTLS_TLS1_3 &&
+        !c->wants_short_records && gnutls_record_check_pending(c->session) == 0 &&
+        session_sequence(c->session, false, &c->keys.send.sequence) &&
+        session_sequence(c->session, true, &c->keys.receive.sequence))
+        c->records = tls_records_create(&c->keys);
+    explicit_bzero(&c->keys, sizeof(c->keys));
+    if (c->records == NULL)
+        return;
+    const char *name = gnutls_psk_server_get_username(c->session);
+    if (name != NULL)
+        c->key_name = mem_strdup(name);
+    gnutls_deinit(c->session);
+    c->session = NULL;
+}
+
 /* ---- Sessions ---- */
 
 /* A client shows a token. One whose time is over is none. Whether it has been used is looked at when its owner
@@ -107,7 +184,7 @@ bool stage_is_outdated(const struct stage *s)
 
 uint64_t stage_token(const struct stage *s, uint8_t secret[32])
 {
-    const char *name = s->tls != NULL ? gnutls_psk_server_get_username(s->tls->session) : NULL;
+    const char *name = stage_key_name(s);
     uint64_t token = name != NULL ? net_token_of_name(name) : 0;
 
     if (token != 0)
@@ -117,7 +194,10 @@ uint64_t stage_token(const struct stage *s, uint8_t secret[32])
 
 const char *stage_key_name(const struct stage *s)
 {
-    return s->tls != NULL ? gnutls_psk_server_get_username(s->tls->session) : NULL;
+    if (s->tls == NULL)
+        return NULL;
+    return s->tls->session != NULL ? gnutls_psk_server_get_username(s->tls->session)
+                                   : s->tls->key_name;
 }
 
 static int session_prove(struct tls_conn *c)
@@ -144,6 +224,9 @@ int tls_session_create(struct tls_conn *c)
         return error;
     gnutls_session_set_ptr(c->session, c);
     gnutls_handshake_set_timeout(c->session, GNUTLS_INDEFINITE_TIMEOUT); /* the owner has a clock */
+    gnutls_handshake_set_secret_function(c->session, on_secret);
+    gnutls_handshake_set_hook_function(c->session, GNUTLS_HANDSHAKE_CLIENT_HELLO, GNUTLS_HOOK_PRE,
+                                       on_client_hello);
     if (c->tls->prepare != NULL)
         return c->tls->prepare(c->tls->prepare_arg, c->session);
     if (c->is_server)

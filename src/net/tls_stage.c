@@ -4,8 +4,8 @@
  *     SHAKING --both certificates are good--> LEAVING --the handshake is all sent--> OPEN
  *        any  --an error, or the end of the stream--> the same, with `error`; the owner is told
  *
- * The *owner* is the code that sends and receives through the stage. GnuTLS reads from the buffer
- * `in` and writes to the buffer `out`. The socket operation `rx` fills `in`, and `tx` empties
+ * The *owner* is the code that sends and receives through the stage. Records are read from the buffer
+ * `in` and written to the buffer `out`. The socket operation `rx` fills `in`, and `tx` empties
  * `out`. The socket is read only while the owner waits for something, so an idle connection has no
  * operation in flight, and can be moved to another loop.
  *
@@ -13,8 +13,9 @@
  * been sent. A large send is encrypted and sent piece by piece, so `out` is small. Both buffers
  * shrink when they are little used (net/elastic.h).
  *
- * After the handshake, a session between members of the cluster is handed to kernel TLS, if that is
- * available: see tls_offload().
+ * GnuTLS does the handshake, and then hands the records to net/tls_record.h, unless that lacks something
+ * that was negotiated: see tls_session_hand_over(). Between members of the cluster, they go on to
+ * kernel TLS, if that is available: see tls_offload().
  */
 
 #include "net/tls_internal.h"
@@ -22,12 +23,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/pool.h"
 #include "io/socket.h"
 
 enum {
-    RECORD = 16 << 10, /* plain bytes */
+    RECORD = TLS_CONTENT_MAX,
     RECORD_MORE = 512, /* what encryption adds, at most */
     RECORDS = 9,       /* in one send or receive: a frame with 128 KiB of data */
     IN_SIZE = RECORDS * (RECORD + RECORD_MORE),
@@ -70,6 +72,15 @@ static uint32_t tls_out_room(const struct tls_conn *c)
     return (c->tx_busy ? c->out.size : OUT_SIZE) - c->out_end;
 }
 
+/* The end of `out`, with space for `len` bytes, which tls_out_room() allows. */
+static uint8_t *tls_out_reserve(struct tls_conn *c, size_t len)
+{
+    check(len <= tls_out_room(c));
+    if (len > c->out.size - c->out_end)
+        elastic_resize(&c->out, OUT_SIZE, c->out_end);
+    return c->out.bytes + c->out_end;
+}
+
 static ssize_t on_push(gnutls_transport_ptr_t arg, const void *buf, size_t len)
 {
     struct tls_conn *c = arg;
@@ -78,9 +89,7 @@ static ssize_t on_push(gnutls_transport_ptr_t arg, const void *buf, size_t len)
         gnutls_transport_set_errno(c->session, EAGAIN);
         return -1;
     }
-    if (len > c->out.size - c->out_end)
-        elastic_resize(&c->out, OUT_SIZE, c->out_end);
-    memcpy(c->out.bytes + c->out_end, buf, len);
+    memcpy(tls_out_reserve(c, len), buf, len);
     c->out_end += (uint32_t)len;
     return (ssize_t)len;
 }
@@ -183,6 +192,7 @@ static void tls_fill(struct tls_conn *c)
     if (c->in_end > 0)
         memmove(c->in.bytes, c->in.bytes + c->in_begin, c->in_end);
     c->in_begin = 0;
+    check(c->in_end < c->in.size); /* it grows when a part of a record fills it */
     c->rx_busy = true;
     loop_recv(c->loop, &c->rx, c->conn, c->in.bytes + c->in_end, c->in.size - c->in_end);
 }
@@ -193,8 +203,10 @@ static void tls_shake(struct tls_conn *c)
 {
     int result = gnutls_handshake(c->session);
 
-    if (result == 0)
+    if (result == 0) {
         c->state = TLS_LEAVING;
+        tls_session_hand_over(c);
+    }
     bool is_refused = result < 0 && gnutls_error_is_fatal(result) != 0;
     if (is_refused)
         gnutls_alert_send_appropriate(c->session, result); /* the peer logs why */
@@ -205,52 +217,32 @@ static void tls_shake(struct tls_conn *c)
         tls_fill(c);
 }
 
-/* The next record: from the owner's memory, or gathered from several small pieces of it. */
-static struct iovec tls_next_record(const struct tls_conn *c, uint8_t gathered[RECORD])
+static void tls_seal_record(struct tls_conn *c)
 {
-    size_t len = 0;
+    uint8_t *wire = tls_out_reserve(c, MIN(c->unsent.left, RECORD) + TLS_SEAL_EXTRA);
 
-    if (c->send_iov->iov_len - c->send_at >= RECORD || c->send_count == 1) {
-        size_t rest = c->send_iov->iov_len - c->send_at;
-        return (struct iovec){(uint8_t *)c->send_iov->iov_base + c->send_at,
-                              rest < RECORD ? rest : RECORD};
-    }
-    size_t at = c->send_at;
-    for (int i = 0; i < c->send_count && len < RECORD; i++, at = 0) {
-        size_t n = c->send_iov[i].iov_len - at;
-        if (n >= RECORD)
-            break;
-        n = n < RECORD - len ? n : RECORD - len;
-        memcpy(gathered + len, (const uint8_t *)c->send_iov[i].iov_base + at, n);
-        len += n;
-    }
-    return (struct iovec){gathered, len};
+    c->out_end += (uint32_t)tls_records_seal(c->records, &c->unsent, wire);
 }
 
-static void tls_has_sent(struct tls_conn *c, size_t len)
+static void tls_seal_by_session(struct tls_conn *c)
 {
-    c->send_bytes += len;
-    while (c->send_count > 0 && len >= c->send_iov->iov_len - c->send_at) {
-        len -= c->send_iov->iov_len - c->send_at;
-        c->send_at = 0;
-        c->send_iov++;
-        c->send_count--;
-    }
-    c->send_at += len;
+    uint8_t gathered[RECORD];
+    const struct iovec next = tls_source_peek(&c->unsent, gathered);
+    const ssize_t result = gnutls_record_send(c->session, next.iov_base, next.iov_len);
+
+    if (result >= 0)
+        tls_source_skip(&c->unsent, (size_t)result);
+    else
+        c->error = errno_of(result);
 }
 
 static void tls_encrypt(struct tls_conn *c)
 {
-    uint8_t gathered[RECORD];
-
-    while (c->send_count > 0 && tls_out_room(c) >= RECORD + RECORD_MORE && c->error == 0) {
-        struct iovec next = tls_next_record(c, gathered);
-        ssize_t result =
-            next.iov_len > 0 ? gnutls_record_send(c->session, next.iov_base, next.iov_len) : 0;
-        if (result >= 0)
-            tls_has_sent(c, (size_t)result);
+    while (c->unsent.left > 0 && tls_out_room(c) >= RECORD + RECORD_MORE && c->error == 0) {
+        if (c->records != NULL)
+            tls_seal_record(c);
         else
-            c->error = errno_of(result);
+            tls_seal_by_session(c);
     }
     tls_flush(c);
 }
@@ -258,7 +250,7 @@ static void tls_encrypt(struct tls_conn *c)
 static void tls_write(struct tls_conn *c)
 {
     tls_encrypt(c);
-    if (c->send_count == 0 && !c->tx_busy && c->error == 0)
+    if (c->unsent.left == 0 && !c->tx_busy && c->error == 0)
         tls_end(&c->send, (int64_t)c->send_bytes);
 }
 
@@ -268,7 +260,7 @@ static bool tls_is_readable(const struct tls_conn *c)
     return c->in_begin < c->in_end || c->is_over || gnutls_record_check_pending(c->session) > 0;
 }
 
-static void tls_read(struct tls_conn *c)
+static void tls_read_by_session(struct tls_conn *c)
 {
     size_t have = 0;
     ssize_t result = GNUTLS_E_AGAIN;
@@ -285,20 +277,70 @@ static void tls_read(struct tls_conn *c)
         c->has_received = true;
     }
     tls_flush(c); /* an answer of the protocol itself */
-    if (have > 0 || result == 0 || (result == GNUTLS_E_PREMATURE_TERMINATION && c->is_over))
-        tls_end(&c->receive, (int64_t)have);
-    else if (is_again(result))
-        tls_fill(c);
-    else
+    const bool has_ended = result == 0 || (result == GNUTLS_E_PREMATURE_TERMINATION && c->is_over);
+    c->is_over |= has_ended; /* the next receive must not wait for the socket, nor after an error */
+    if (result < 0 && !has_ended && !is_again(result))
         c->error = errno_of(result);
+    if (have > 0 || has_ended)
+        tls_end(&c->receive, (int64_t)have);
+    else
+        tls_fill(c);
+}
+
+/* As errno_of(), but a peer that complains of a damaged record has not refused our certificate. */
+static int errno_of_outcome(struct tls_outcome o)
+{
+    return o.state == TLS_ALERTED && o.alert != GNUTLS_A_BAD_RECORD_MAC &&
+                   o.alert != GNUTLS_A_RECORD_OVERFLOW && o.alert != GNUTLS_A_UNEXPECTED_MESSAGE
+               ? -EACCES
+               : -EPIPE;
+}
+
+static void tls_read_records(struct tls_conn *c)
+{
+    struct iovec wire = {c->in.bytes + c->in_begin, c->in_end - c->in_begin};
+    const size_t have = tls_records_open(c->records, &wire, c->receive_buf, c->receive_len);
+    const struct tls_outcome outcome = tls_records_outcome(c->records);
+
+    c->in_begin = c->in_end - (uint32_t)wire.iov_len;
+    c->has_received |= have > 0;
+    if (outcome.state == TLS_BROKEN && !c->tx_busy) {
+        c->out_end +=
+            (uint32_t)tls_records_seal_alert(c->records, tls_out_reserve(c, TLS_SEAL_EXTRA));
+        tls_flush(c);
+    }
+    if (outcome.state == TLS_BROKEN || outcome.state == TLS_ALERTED)
+        c->error = errno_of_outcome(outcome);
+    if (have > 0 || (c->error == 0 && (outcome.state == TLS_CLOSED || c->is_over)))
+        tls_end(&c->receive, (int64_t)have);
+    else
+        tls_fill(c);
+}
+
+static void tls_read(struct tls_conn *c)
+{
+    if (c->records != NULL)
+        tls_read_records(c);
+    else
+        tls_read_by_session(c);
+}
+
+/* No record is sealed or opened here any more. */
+static void tls_release(struct tls_conn *c)
+{
+    tls_records_destroy(c->records);
+    c->records = NULL;
+    elastic_deinit(&c->in);
+    elastic_deinit(&c->out);
 }
 
 void tls_conn_destroy(struct tls_conn *c)
 {
     if (c->session != NULL)
         gnutls_deinit(c->session);
-    elastic_deinit(&c->in);
-    elastic_deinit(&c->out);
+    tls_release(c);
+    explicit_bzero(&c->keys, sizeof(c->keys));
+    free(c->key_name);
     free(c);
 }
 
@@ -365,10 +407,8 @@ static void tls_send(struct stage *s, struct loop_op *op, const struct iovec *io
         return;
     }
     c->send = op;
-    c->send_iov = iov;
-    c->send_count = iov_count;
-    c->send_at = 0;
-    c->send_bytes = 0;
+    c->unsent = tls_source_make(iov, iov_count);
+    c->send_bytes = c->unsent.left;
     /* Encrypting at once puts the send before the turn's disk writes, so the peer starts earlier. */
     if (c->state == TLS_OPEN && c->error == 0)
         tls_encrypt(c);
@@ -440,7 +480,15 @@ static bool tls_is_drained(const struct stage *s)
     const struct tls_conn *c = s->tls;
 
     return c->error == 0 && stage_can_move(s) && c->in_begin == c->in_end && c->out_end == 0 &&
-           gnutls_record_check_pending(c->session) == 0;
+           (c->session == NULL || gnutls_record_check_pending(c->session) == 0);
+}
+
+static bool tls_export(const struct tls_conn *c, struct loop_tls_key *send,
+                       struct loop_tls_key *receive)
+{
+    if (c->records != NULL)
+        return tls_records_export(c->records, send, receive);
+    return session_key(c->session, false, send) && session_key(c->session, true, receive);
 }
 
 /*
@@ -455,15 +503,13 @@ static bool tls_offload(struct stage *s)
     int result = -ENOTSUP;
 
     c->may_offload = false;
-    if (tls_is_drained(s) && session_key(c->session, false, &send) &&
-        session_key(c->session, true, &receive))
+    if (tls_is_drained(s) && tls_export(c, &send, &receive))
         result = loop_conn_offload_tls(c->conn, &send, &receive);
     gnutls_memset(&send, 0, sizeof(send));
     gnutls_memset(&receive, 0, sizeof(receive));
     if (result == 0) {
         s->ops = &stage_kernel;
-        elastic_deinit(&c->in);
-        elastic_deinit(&c->out);
+        tls_release(c);
     } else if (result != -ENOTSUP) {
         c->error = result;
     }
@@ -491,10 +537,10 @@ bool stage_tls_end(struct stage *s)
     if (!c->has_ended && tls_is_drained(s)) {
         c->has_ended = true;
         s->ops = &stage_ended;
-        gnutls_deinit(c->session);
+        if (c->session != NULL)
+            gnutls_deinit(c->session);
         c->session = NULL;
-        elastic_deinit(&c->in);
-        elastic_deinit(&c->out);
+        tls_release(c);
     }
     return c->has_ended;
 }

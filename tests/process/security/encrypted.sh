@@ -2,11 +2,12 @@
 # What nodes say to each other cannot be read on the way. Three of them, each with a network namespace of its own, write
 # an image, and somebody listens at their switch.
 #
-#   tests/process/security/encrypted.sh BUILD_DIR [new|own_host|takeover]
+#   tests/process/security/encrypted.sh BUILD_DIR [new|own_host|takeover|mixed]
 #
 #   new        a new cluster; then with `[net] tls = off`, where all can be read
 #   own_host   a tool does not encrypt to the node on its own host, unless that has `tls = always`
 #   takeover   a stopped cluster of the first release starts with this program. release.sh says where the old one comes from
+#   mixed      nodes and tools of this program and of the last release open each other's TLS records
 . "$(dirname "$0")/../lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$PATH:/usr/sbin:/sbin
@@ -149,10 +150,27 @@ takeover() {
     echo "a cluster of the first release encrypts after its upgrade"
 }
 
+mixed() {
+    release_select "$last_release"
+    release_program
+    skerry=$old
+    begin
+    all_encrypt
+    skerry=$new
+    stop_node 2
+    start 2
+    all_are_whole
+    is_unreadable || fail "what nodes say can be read"
+    tool_works
+    new=$old tool_works
+    echo "two releases encrypt to each other, as client and as server"
+}
+
 case ${2:-new} in
 new) new_cluster ;;
 own_host) own_host ;;
 takeover) takeover ;;
+mixed) mixed ;;
 *) fail "no form $2" ;;
 esac
 no_rule_broken

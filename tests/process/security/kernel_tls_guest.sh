@@ -39,4 +39,4 @@ wait $node
 rm /tmp/log
 start
 SKERRY_KERNEL_TLS=off load_uses_kernel || fail "a node does not use kernel TLS"
-echo "kernel TLS talks to GnuTLS, as client and as server"
+echo "kernel TLS talks to our own records, as client and as server"

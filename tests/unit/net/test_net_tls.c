@@ -470,11 +470,13 @@ ssize_t gnutls_record_send(gnutls_session_t session, const void *data, size_t da
     return gnutls_record_send2(session, data, data_size, 0, 0);
 }
 
-static void a_record_behind_a_new_key_is_read_at_once(void **state)
+/* With 0, the side leaves its records to GnuTLS, as release 0.5 does. With 1, it changes its key for each. */
+static void check_new_keys(uint64_t client_bytes_max, uint64_t server_bytes_max)
 {
     struct world *w = world_open(true, true, 1);
 
-    (void)state;
+    net_tls_limit_records(w->client.identity.tls, client_bytes_max);
+    net_tls_limit_records(w->server.identity.tls, server_bytes_max);
     net_tls_demand(w->client.identity.tls);
     assert_int_equal(call(w), 0);
     const uint64_t begin = sim_now(w->sim);
@@ -484,6 +486,15 @@ static void a_record_behind_a_new_key_is_read_at_once(void **state)
     assert_int_equal(status, 0);
     assert_in_range(sim_now(w->sim) - begin, 0, 50 * NS_PER_MS);
     world_close(w);
+}
+
+static void a_record_behind_a_new_key_is_read_at_once(void **state)
+{
+    (void)state;
+    check_new_keys(0, 0);
+    check_new_keys(0, 1);
+    check_new_keys(1, 0);
+    check_new_keys(1, 1);
 }
 
 static void on_stranger_sent(struct loop_op *op)

@@ -15,7 +15,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-#include <gnutls/gnutls.h>
 
 #include "base/check.h"
 #include "base/pool.h"
@@ -339,6 +338,8 @@ static long kernel_sessions(void)
     return count;
 }
 
+static uint64_t records_bytes_max = UINT64_MAX;
+
 static struct net_tls *tls_make(uint64_t kernel_bytes_max)
 {
     const struct net_identity id = {.cluster = {1}, .secret = {2}};
@@ -346,6 +347,7 @@ static struct net_tls *tls_make(uint64_t kernel_bytes_max)
 
     assert_int_equal(net_tls_create(id.cluster, id.secret, true, &tls), 0);
     net_tls_limit_kernel(tls, kernel_bytes_max);
+    net_tls_limit_records(tls, records_bytes_max);
     net_tls_demand(tls);
     return tls;
 }
@@ -377,6 +379,13 @@ static void calls_over_tls_are_all_answered(void **state)
     assert_true(run_tls(LOOP_UV, UINT64_MAX, UINT64_MAX, false) >= 2 * offloads);
     assert_true(run_tls(LOOP_AUTO, UINT64_MAX, 0, false) >= offloads);
     assert_true(run_tls(LOOP_AUTO, 0, UINT64_MAX, false) >= offloads);
+}
+
+static void calls_over_tls_are_answered_if_gnutls_keeps_the_records(void **state)
+{
+    records_bytes_max = 0;
+    calls_over_tls_are_all_answered(state);
+    records_bytes_max = UINT64_MAX;
 }
 
 static void run_lending(enum loop_kind kind, uint32_t stop_at)
@@ -417,22 +426,14 @@ static void kernel_tls_reconnects_when_its_key_is_used_up(void **state)
     assert_true(run_tls(LOOP_AUTO, 0, 1 << 20, true) >= 2);
 }
 
-static uint32_t records_until_new_key; /* GnuTLS by itself waits for 2^24 */
-
-ssize_t gnutls_record_send(gnutls_session_t session, const void *data, size_t data_size)
-{
-    if (records_until_new_key > 0 && data_size > 4096 && --records_until_new_key == 0)
-        check(gnutls_session_key_update(session, 0) == 0);
-    return gnutls_record_send2(session, data, data_size, 0, 0);
-}
-
 static void kernel_tls_reconnects_when_the_peer_changes_its_key(void **state)
 {
     (void)state;
     if (kernel_sessions() < 0)
         skip();
-    records_until_new_key = 5;
+    records_bytes_max = 1 << 20;
     assert_true(run_tls(LOOP_AUTO, UINT64_MAX, 0, true) >= 2);
+    records_bytes_max = UINT64_MAX;
 }
 
 int main(int argc, char **argv)
@@ -444,6 +445,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(calls_between_threads_are_all_answered),
         cmocka_unit_test(a_closed_listener_is_refused),
         cmocka_unit_test(calls_over_tls_are_all_answered),
+        cmocka_unit_test(calls_over_tls_are_answered_if_gnutls_keeps_the_records),
         cmocka_unit_test(lent_calls_end_once_even_if_they_are_recalled),
         cmocka_unit_test(a_loop_can_be_halted_with_lent_calls_in_flight),
         cmocka_unit_test(kernel_tls_reconnects_when_its_key_is_used_up),
