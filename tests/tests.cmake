@@ -127,8 +127,8 @@ file(GLOB simulator_sources CONFIGURE_DEPENDS tests/sim/*.c tests/sim/*/*.c)
 if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET skerry_sim)
   # With marks and mutants (base/mark.h, base/mutant.h), so the folders that have some are compiled once more.
   file(GLOB_RECURSE marked_sources CONFIGURE_DEPENDS src/osd/*.c src/meta/*.c src/raft/*.c src/client/*.c src/volume/*.c
-       src/gw/nbd/*.c src/gw/nvme/*.c src/gw/nfs/write.c src/gw/nfs/v4/compound.c src/gw/vhost/*.c src/net/local.c
-       src/net/rdma.c src/net/relay_loan.c src/net/shm*.c src/gw/visitor.c)
+       src/gw/nbd/*.c src/gw/nvme/*.c src/gw/nfs/write.c src/gw/nfs/v4/compound.c src/gw/vhost/*.c src/net/*.c
+       src/gw/visitor.c)
   add_library(marked OBJECT ${marked_sources})
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
   target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim raft
@@ -149,7 +149,7 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
   add_custom_target(rule_tests)
   foreach(name test_osd_write test_osd_lease test_osd_fresh test_gw_nbd_proof test_gw_visitor test_osd_fence test_osd_holes test_osd_extents test_osd_activation test_osd_recovery test_osd_life
           test_osd_split test_osd_salvage test_osd_layers test_osd_fold test_osd_absent test_meta_absent test_osd_adopt test_osd_flatten test_osd_shards test_osd_code test_meta_code test_meta_convert test_meta_move test_meta_layer test_meta_sites test_meta_split test_meta_state test_meta_duties test_client_ops test_client_join test_client_fence test_client_fold test_client_pen test_client_near test_osd_near test_client_cache test_raft_snapshot test_volume_vfs test_volume_db
-          test_client_offer test_net_rdma test_net_relay test_net_shm test_net_shm_ring test_client_session test_meta_attachment test_osd_unknown test_osd_paged_cluster test_osd_busy test_osd_busy_cluster test_osd_domains test_gw_nvme test_volume_fs test_volume_owner test_volume_reclaim test_volume_scale
+          test_client_offer test_net_rdma test_net_relay test_net_link test_net_credit test_net_shm test_net_shm_ring test_client_session test_meta_attachment test_osd_unknown test_osd_paged_cluster test_osd_busy test_osd_busy_cluster test_osd_domains test_gw_nvme test_volume_fs test_volume_owner test_volume_reclaim test_volume_scale
           test_meta_rights test_volume_bucket_names test_meta_lineage test_client_access test_client_visits test_meta_consent test_meta_backup test_meta_follow
           test_meta_master_key test_volume_bucket_rewrap test_osd_batch)
     file(GLOB source tests/unit/*/${name}.c)
@@ -167,6 +167,5 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
   target_link_libraries(test_gw_nvme_mutants PRIVATE skerry_gw)
   target_link_libraries(test_gw_nbd_proof_mutants PRIVATE skerry_gw)
   target_link_options(test_net_shm_mutants PRIVATE LINKER:--wrap=loop_conn_is_local)
-  target_sources(test_net_relay_mutants PRIVATE src/net/relay_loan.c) # or the linker takes that of skerry_net
   add_test(NAME mutants_by_rule COMMAND ${CMAKE_SOURCE_DIR}/tests/sim/by_rule.sh ${CMAKE_BINARY_DIR})
 endif()

@@ -442,6 +442,7 @@ static void slot_start(struct slot *s, struct loop_conn *conn)
     shake_init(&s->shake, acceptor_loop(a), conn, a->config.identity.tls, &s->task);
     if (!stage_needs_encryption(&s->shake.stage, h.identity.tls))
         h.features |= HELLO_PLAIN | HELLO_SHARED;
+    h.features |= HELLO_LINK;
     hello_server_init(&s->shake.hello, &h);
     slot_move(s, SLOT_SHAKING);
     loop_timer_start(acceptor_loop(a), &s->timer, s->deadline_ns);

@@ -12,7 +12,7 @@
  * A call that is lent to a network loop (relay.h) is LENT too. If that loop declines it, the call
  * starts over from IDLE.
  *
- * The happy path: the call is queued on the peer's connection and sent with the next batch; conn.c
+ * The happy path: the call is queued on the peer's channel and sent with the next batch; conn_receive.c
  * receives its answer into its buffers, and call_end() ends it.
  *
  * The answer, the connection, the deadline or the caller can end a call. All of them go through

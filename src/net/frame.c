@@ -21,7 +21,8 @@ enum {
     AT_STATUS = 48,
     AT_BODY_LEN = 52,
     AT_DATA_LEN = 56,
-    AT_IGNORED = 60,
+    AT_CHANNEL = 60,
+    AT_CREDIT = 64,
     AT_ZERO = 68,
     AT_BODY_CRC = 72,
     AT_CRC = 76,
@@ -48,7 +49,8 @@ void frame_encode(const struct frame *f, uint8_t header[FRAME_HEADER])
     put_u32(header + AT_STATUS, (uint32_t)f->status);
     put_u32(header + AT_BODY_LEN, f->body_len);
     put_u32(header + AT_DATA_LEN, f->data_len);
-    put_u64(header + AT_IGNORED, 0);
+    put_u32(header + AT_CHANNEL, f->channel);
+    put_u32(header + AT_CREDIT, f->credit);
     put_u32(header + AT_ZERO, 0);
     put_u32(header + AT_BODY_CRC, f->body_crc);
     put_u32(header + AT_CRC, crc32c(0, header, AT_CRC));
@@ -57,6 +59,8 @@ void frame_encode(const struct frame *f, uint8_t header[FRAME_HEADER])
 /* What each type allows beyond the limits of all. */
 static bool frame_type_allows(const struct frame *f)
 {
+    const bool is_note = f->id == 0 && f->status == 0 && f->data_len == 0;
+
     switch (f->type) {
     case FRAME_REQUEST:
     case FRAME_ONEWAY:
@@ -64,7 +68,18 @@ static bool frame_type_allows(const struct frame *f)
     case FRAME_REPLY:
         return f->id != 0 && f->status <= 0 && f->status > -4096;
     case FRAME_PING:
-        return f->id == 0 && f->status == 0 && f->body_len == 0 && f->data_len == 0;
+    case FRAME_BYE:
+        return is_note && f->body_len == 0;
+    case FRAME_OPEN:
+    case FRAME_WANT:
+    case FRAME_RETURN:
+    case FRAME_CLOSE:
+    case FRAME_CREDIT:
+    case FRAME_RESET:
+        return is_note && f->body_len == 0 && f->channel != 0;
+    case FRAME_ROSTER:
+        return is_note && f->body_len % FRAME_ROSTER_ENTRY == 0 &&
+               f->body_len <= NET_SIBLINGS_MAX * FRAME_ROSTER_ENTRY;
     }
     return false;
 }
@@ -78,7 +93,7 @@ int frame_decode(const uint8_t header[FRAME_HEADER], struct frame *out)
         return -EPROTONOSUPPORT;
 
     uint32_t type = get_u32(header + AT_TYPE);
-    if (type < FRAME_REQUEST || type > FRAME_PING)
+    if (type < FRAME_REQUEST || type > FRAME_BYE)
         return -EPROTO;
 
     *out = (struct frame){
@@ -94,6 +109,8 @@ int frame_decode(const uint8_t header[FRAME_HEADER], struct frame *out)
         .body_len = get_u32(header + AT_BODY_LEN),
         .data_len = get_u32(header + AT_DATA_LEN),
         .body_crc = get_u32(header + AT_BODY_CRC),
+        .channel = get_u32(header + AT_CHANNEL),
+        .credit = get_u32(header + AT_CREDIT),
     };
     if (out->body_len > NET_BODY_MAX || out->data_len > NET_DATA_MAX)
         return -EMSGSIZE;

@@ -480,6 +480,17 @@ void hello_input(struct hello *h, uint32_t len)
     }
 }
 
+bool hello_makes_link(const struct hello *h)
+{
+    return (h->features & HELLO_LINK) != 0 && h->version >= HELLO_LINK_VERSION &&
+           net_endpoint_kind(h->target) == NET_OSD;
+}
+
+const uint8_t *hello_client_nonce(const struct hello *h)
+{
+    return h->hello + 72;
+}
+
 void hello_decide(struct hello *h, enum hello_verdict verdict, uint32_t node, uint32_t incarnation)
 {
     check(h->state == HELLO_AWAIT_ROUTE);

@@ -32,6 +32,7 @@ enum {
     HELLO_WELCOME_SIZE = 64,
     HELLO_NONCE = 32,
     HELLO_PROOF = 32,
+    HELLO_LINK_VERSION = 6,
     HELLO_SIGNED = 80, /* of HELLO_REPLY: all before its proof */
 };
 
@@ -68,9 +69,10 @@ enum hello_state {
 
 /* What a side can do beyond what its version says. Unknown ones are ignored. */
 enum hello_feature {
-    HELLO_RDMA = 1,  /* net/rdma.h */
-    HELLO_PLAIN = 2, /* TLS only authenticates, and ends after PROOF */
+    HELLO_RDMA = 1,   /* net/rdma.h */
+    HELLO_PLAIN = 2,  /* TLS only authenticates, and ends after PROOF */
     HELLO_SHARED = 8, /* net/shm.h; RDMA takes precedence */
+    HELLO_LINK = 16,  /* a connection to an OSD is a link (net/conn.h) */
 };
 
 struct hello_config {
@@ -126,6 +128,10 @@ void hello_input(struct hello *h, uint32_t len);
 
 /* For a server in HELLO_AWAIT_ROUTE: welcome the client, or refuse it. */
 void hello_decide(struct hello *h, enum hello_verdict verdict, uint32_t node, uint32_t incarnation);
+
+/* From HELLO_AWAIT_ROUTE or HELLO_AWAIT_WELCOME on. */
+bool hello_makes_link(const struct hello *h);
+const uint8_t *hello_client_nonce(const struct hello *h);
 
 /* "another cluster", for log lines. */
 const char *hello_verdict_text(enum hello_verdict v);

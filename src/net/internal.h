@@ -4,9 +4,10 @@
  *   net.c       creating a net, its identity, and what runs for the net as a whole
  *   call.c      a call from start to done()
  *   request.c   a request from admission to replied(); the limits
- *   conn.c      frames over one connection, both roles
+ *   hub.c       what the nets of one loop share
+ *   conn.h      connections and their channels
  *   shake.c     moves the bytes of one handshake
- *   peer.c      our connections to endpoints: attempts, back-off
+ *   peer.c      our channels to endpoints, and back-off; attempt.c connects
  *   local.c     calls between nets of one process
  *   relay.c     which calls are lent to network loops; relay_loan.c carries them
  *   presence.c  what connections say about a node's process
@@ -20,9 +21,7 @@
 
 #include "base/pool.h"
 #include "net/arena.h"
-#include "net/elastic.h"
-#include "net/frame.h"
-#include "net/hello.h"
+#include "net/conn.h"
 #include "net/rdma.h"
 #include "net/removed.h"
 #include "net/rpc.h"
@@ -50,14 +49,9 @@
 
 enum {
     NET_CALLS_MAX = 4096,   /* to one peer */
-    NET_CONNS_MAX = 4096,   /* incoming, per net */
+    NET_CONNS_MAX = 4096,   /* incoming, per net; and so many channels */
     NET_ATTEMPTS_MAX = 16,  /* connects to one peer that the kernel has not ended yet */
     NET_BUFFER = 128 << 10, /* what net_config.data_buffers counts */
-
-    CONN_RX_SIZE = 64 << 10,
-    CONN_RX_DIRECT = 4096, /* a rest at least this long is received where it belongs */
-    CONN_IOV_MAX = 256,
-    CONN_BATCH_BYTES = 256 << 10, /* a send takes no further frame beyond this */
 
     REQUEST_BODY_INLINE = 1536,
 };
@@ -86,11 +80,6 @@ enum call_flag {
     CALL_COUNTED = 64, /* in peer->calls */
 };
 
-struct peer;
-struct conn;
-struct request;
-struct shake;
-
 /* The two halves of a start: the call is initialized and counted; it gets its deadline, and is sent. */
 void call_open(struct net *n, struct rpc_call *c, struct peer *p);
 void call_route(struct rpc_call *c);
@@ -101,6 +90,15 @@ void call_end(struct rpc_call *c, int status, bool answered);
 void call_unhold(struct rpc_call *c, uint32_t hold);
 bool call_is_over(const struct rpc_call *c); /* held or ended */
 void call_move(struct rpc_call *c, enum call_state next);
+
+static inline uint32_t call_data_len(const struct rpc_call *c)
+{
+    size_t len = 0;
+
+    for (int i = 0; i < c->data_count; i++)
+        len += c->data[i].iov_len;
+    return (uint32_t)len;
+}
 
 /* ---- Requests ---- */
 
@@ -118,13 +116,14 @@ struct request {
     enum request_state state;
     struct net *net;
     struct intake *intake;
-    struct conn *conn; /* NULL: in-process, or the connection was lost */
-    struct loan *loan; /* in-process, until it is answered */
-    struct list link;  /* in conn's handling, queue or sending */
+    struct channel *channel; /* NULL: in-process, or it was closed */
+    struct loan *loan;       /* in-process, until it is answered */
+    struct list link;        /* in its channel's waiting or queue, or in a send */
     struct task task;
     uint64_t id;
     uint32_t to_incarnation;
-    void *run; /* of intake's arena: data, then a body too long for body_inline */
+    uint8_t *body; /* where it is received */
+    void *run;     /* of intake's arena: data, then a body too long for body_inline */
     uint32_t run_pages;
     void *reply_run; /* of the net's arena for answers */
     uint32_t reply_pages;
@@ -144,8 +143,8 @@ struct request {
  */
 enum intake_line {
     LINE_LOCALS, /* struct loan.link: lent to us and not admitted yet */
-    LINE_SMALL,  /* struct conn.intake_link: the next request needs no pages */
-    LINE_LARGE,  /* struct conn.intake_link: it needs some */
+    LINE_SMALL,  /* struct channel.intake_link: the next request needs no pages */
+    LINE_LARGE,  /* struct channel.intake_link: it needs some */
     LINE_COUNT,
 };
 
@@ -155,98 +154,29 @@ struct intake {
     struct arena arena;
     struct list lines[LINE_COUNT];
     enum intake_line served; /* in turn, last */
-    uint32_t conn_requests_max;
+    uint32_t channel_requests_max;
+    struct credit_pool credit; /* bounds what is parked for it */
 };
 
 enum { INTAKE_CLIENTS, INTAKE_NODES, INTAKE_COUNT };
 
 struct intake *intake_of(struct net *n, net_endpoint from);
 
-/* Admit a request with `pages` of memory; NULL: not now. Then its connection stands in line and is
- * woken later. If conn is NULL, the request is the first one in LINE_LOCALS. */
-struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t pages);
+/* Admit a request with `pages` of memory; NULL: not now. Then its channel stands in line and is
+ * woken later. If ch is NULL, the request is the first one in LINE_LOCALS. */
+struct request *intake_admit(struct intake *in, struct channel *ch, uint32_t pages);
 /* … one in LINE_LOCALS that needs no pages, out of turn. */
 struct request *intake_pass(struct intake *in);
-void intake_leave(struct conn *conn); /* no more in line */
-void intake_wake(struct intake *in);  /* something was given back, or the line moved */
+void intake_leave(struct channel *ch); /* no more in line */
+void intake_wake(struct intake *in);   /* something was given back, or the line moved */
 
 /* The request has arrived completely: hand it to the handler, or refuse it if it is meant for
  * another incarnation. */
 void request_handle(struct request *r);
 void request_sending(struct request *r);
-void request_leave_conn(struct request *r);
+void request_leave_channel(struct request *r); /* it stays on its list */
 void request_finish(struct request *r); /* replied() and request_free(), from the run queue */
 void request_free(struct request *r);   /* at once; nobody has seen it, or all is done */
-
-/* ---- Connections ---- */
-
-enum conn_state { CONN_OPEN, CONN_CLOSING /* until the socket gave everything back */ };
-
-/* What the next bytes are. */
-enum rx_state { RX_HEADER, RX_ADMIT, RX_BODY, RX_DATA };
-
-struct conn {
-    struct net *net;
-    struct stage stage;
-    struct list link; /* net->conns */
-    struct task task;
-    enum conn_state state;
-
-    struct peer *peer; /* client role: whose connection this is; NULL once lost, or server role */
-    bool is_client;
-    struct intake *intake; /* server role */
-    struct list intake_link;
-    net_endpoint remote;
-    uint32_t remote_node;
-    uint32_t remote_host;      /* whose key was proven, or 0 */
-    uint32_t hosts_generation; /* of the list that was last checked for it */
-    struct loop_addr remote_advertise;
-    uint16_t version;
-    uint32_t requests;    /* server role: admitted and not freed */
-    uint32_t reply_pages; /* that these have */
-
-    struct loop_timer timer;
-    bool tick;
-    uint64_t tick_due_ns;
-    uint64_t opened_ns, sent_ns, used_ns;
-    uint64_t received_ns, heard_ns;      /* the second also moves when we did not listen */
-    uint64_t rx_since_ns, send_since_ns; /* of what is under way */
-
-    struct loop_op recv;
-    bool recv_busy, recv_came, recv_direct;
-    struct loop_op send;
-    bool send_busy, send_came, ping;
-
-    /* Receiving. */
-    enum rx_state rx;
-    struct elastic rx_buf;     /* of up to CONN_RX_SIZE */
-    uint32_t rx_begin, rx_end; /* bytes in rx_buf not yet taken */
-    struct frame rx_frame;
-    uint8_t *rx_dst; /* where the rest of this part goes; NULL: nowhere */
-    uint32_t rx_left;
-    struct rpc_call *rx_call;   /* client role: whose answer it is; NULL: nobody's any more */
-    struct request *rx_request; /* server role */
-
-    /* Sending: calls in client role, requests' answers in server role. */
-    struct list queue;
-    struct list sending;
-    struct list waiting; /* client role: sent; server role: being handled */
-    uint32_t preface_len;
-    uint8_t preface[HELLO_WELCOME_SIZE]; /* server role: the handshake's last word */
-    uint8_t ping_header[FRAME_HEADER];
-    struct iovec iov[CONN_IOV_MAX];
-};
-
-/* In the client role, to_peer is set. In the server role, it is NULL, and hello holds the welcome
- * that is to be sent. */
-struct conn *conn_create(struct net *n, const struct shake *s, struct peer *to_peer);
-void conn_lose(struct conn *c, int why,
-               const char *reason); /* reason: for the log; NULL: no line */
-bool conn_has_calls(const struct conn *c);
-void conn_send_call(struct conn *c, struct rpc_call *call);
-void conn_send_reply(struct conn *c, struct request *r);
-void conn_forget_call(struct conn *c, struct rpc_call *call); /* it ended by itself */
-void conn_destroy(struct conn *c);                            /* memory only */
 
 /* ---- Handshakes ---- */
 
@@ -284,7 +214,7 @@ enum peer_state {
     PEER_UNKNOWN,    /* an address: net_kick() */
     PEER_BACKOFF,    /* its time */
     PEER_CONNECTING, /* the attempt */
-    PEER_UP,         /* nothing; until conn is lost */
+    PEER_UP,         /* nothing; until its channel is closed */
     PEER_STATES,
 };
 
@@ -313,8 +243,6 @@ void presence_remove(const struct conn *c);
 
 /* What net/relay.c knows of a peer. */
 struct peer_lending {
-    uint32_t ticket;             /* owner: chooses its relay; 0: none yet */
-    uint32_t relays;             /* owner: a bit for each relay that may be connected to it */
     uint64_t paused_until_ns;    /* owner: after a loan was declined */
     struct loop_addr owner_addr; /* relay: where the owner has reached it */
 };
@@ -332,9 +260,8 @@ struct peer {
     uint32_t calls;
     uint32_t loans_recalled; /* that it has not returned yet */
     struct list waiting;     /* calls */
-    struct conn *conn;
-    struct loop_addr conn_addr; /* where conn leads */
-    int lost;                   /* why, until peer_step() has seen it */
+    struct channel *channel;
+    int lost; /* why, until peer_step() has seen it */
     uint32_t incarnation;
     struct attempt *attempt;
     uint32_t attempts; /* in the kernel, abandoned ones too */
@@ -345,24 +272,54 @@ struct peer {
     struct refusal refusal;
     struct presence presence;
     struct peer_lending lending;
-    uint64_t no_rdma_until_ns;
 
-    /* The way back from TCP to RDMA, in PEER_UP. */
+    /* The way to a better connection, in PEER_UP. */
     struct attempt *trial;
-    struct conn *second; /* takes no new calls: the trial's, or the one that it has replaced */
-    uint64_t trial_ns;   /* when the next one is due */
-    uint32_t trials;     /* since the peer came up */
+    struct channel
+        *second; /* takes no new calls: on that connection, or the one that it has replaced */
 };
+
+/* The peer has sent this frame. */
+static inline void peer_hear(struct peer *p, const struct frame *f)
+{
+    if (f->from_incarnation != 0)
+        p->incarnation = f->from_incarnation;
+}
 
 struct peer *peer_get(struct net *n, net_endpoint e); /* makes it at first use */
 struct net *peer_local(const struct peer *p);         /* in this process: never connected to */
 void peer_send_call(struct peer *p, struct rpc_call *c);
-void peer_conn_lost(struct peer *p, const struct conn *c, int why);
+void peer_channel_lost(struct peer *p, const struct channel *ch, int why);
+void peer_tick(struct peer *p, struct channel *ch, uint64_t now); /* may close `ch` */
 void peer_kick(struct peer *p);
-void peer_connect_once(struct peer *p);  /* although no call waits; unless it is connected */
-void peer_give_up(struct peer *p);       /* it is not wanted, and its handshakes are abandoned */
-void peer_destroy(struct peer *p);       /* memory only */
-void attempt_destroy_all(struct net *n); /* memory only */
+void peer_connect_once(struct peer *p); /* although no call waits; unless it is connected */
+void peer_give_up(struct peer *p);      /* it is not wanted, and its handshakes are abandoned */
+void peer_destroy(struct peer *p);      /* memory only */
+
+/* ---- Hubs ---- */
+
+/* What a net shares with its siblings. Each net has one, even if it has no siblings. */
+struct hub {
+    struct loop *loop;
+    struct list nets;
+    uint32_t nets_count;
+    struct list conns;
+    struct list callable; /* the links on which we may open channels */
+    struct list sites;    /* attempt.h */
+    struct rdma rdma;
+    struct shm shm;
+};
+
+void hub_join(struct net *n);
+/* The loop is dead. The first net to leave frees the connections, and the last one the hub. */
+void hub_leave(struct net *n);
+void hub_announce(struct hub *hub);                       /* its nets have changed */
+void hub_close_channels(struct hub *hub, struct net *of); /* in both directions */
+void hub_tell_incarnation(struct hub *hub, const struct net *of);
+
+void attempts_see_roster(struct hub *hub, const struct loop_addr *addr);
+uint64_t *attempts_rdma_pause(struct hub *hub, const struct loop_addr *addr); /* until when */
+void attempts_destroy(struct hub *hub);                                       /* memory only */
 
 /* ---- In-process ---- */
 
@@ -377,8 +334,9 @@ void local_reply(struct request *r);
 
 /* ---- Network loops ---- */
 
-void relay_recall(struct rpc_call *c); /* it has ended; it stays held until its loan is back */
-void relays_close(struct net *owner);  /* memory only */
+void relay_recall(struct rpc_call *c);    /* it has ended; it stays held until its loan is back */
+void relays_forget(const struct conn *c); /* it is lost */
+void relays_close(struct net *owner);     /* memory only */
 
 /* ---- The net ---- */
 
@@ -401,27 +359,25 @@ struct net {
      * members that hardly change. */
     _Atomic uint64_t lends_until_ns;
     struct net_config config;
+    struct hub *hub;
+    struct list hub_link;
     struct task task;
     struct list peers;
     struct hash peers_by_endpoint;
     struct hash calls_by_id;
     uint64_t id_last;
-    struct list conns;
-    uint32_t conns_incoming;
-    struct list attempts;
+    uint32_t conns_incoming, channels_incoming;
     struct list arrivals;
     struct list loans, loans_free; /* for our in-process calls */
     uint32_t local_reply_pages;    /* held by in-process requests */
     struct intake intakes[INTAKE_COUNT];
     struct arena replies;
-    struct rdma rdma;
-    struct shm shm;
     uint64_t sent[STAGE_MEDIA], received[STAGE_MEDIA]; /* bytes */
-    struct relays *relays;         /* NULL: it lends no calls */
-    uint64_t lent;                 /* calls that they have made */
-    atomic_bool withdrawn;         /* whoever is linked with it reads this */
-    _Atomic net_endpoint renamed;  /* and this: its endpoint since net_rename(), or 0 */
-    char name[32];                 /* for log lines */
+    struct relays *relays;                             /* NULL: it lends no calls */
+    uint64_t lent;                                     /* calls that they have made */
+    atomic_bool withdrawn;                             /* whoever is linked with it reads this */
+    _Atomic net_endpoint renamed; /* and this: its endpoint since net_rename(), or 0 */
+    char name[32];                /* for log lines */
 };
 
 static inline uint16_t net_version_of(const struct net_identity *i)

@@ -51,15 +51,6 @@ static bool local_data_is_one(const struct rpc_call *c)
             !local_is_copied(c));
 }
 
-static uint32_t local_data_len(const struct rpc_call *c)
-{
-    size_t len = 0;
-
-    for (int i = 0; i < c->data_count; i++)
-        len += c->data[i].iov_len;
-    return (uint32_t)len;
-}
-
 static void local_gather(const struct rpc_call *c, uint8_t *dst)
 {
     for (int i = 0; i < c->data_count; i++) {
@@ -72,7 +63,7 @@ static void local_gather(const struct rpc_call *c, uint8_t *dst)
 static void local_fill(struct request *r, const struct rpc_call *c)
 {
     const struct net_config *from = &c->net->config;
-    uint32_t data_len = local_data_len(c);
+    uint32_t data_len = call_data_len(c);
 
     r->id = c->id;
     r->to_incarnation = c->to_incarnation;
@@ -102,7 +93,7 @@ static void local_fill(struct request *r, const struct rpc_call *c)
 
 static uint32_t local_data_pages(const struct rpc_call *c)
 {
-    return local_data_is_one(c) ? 0 : arena_pages(local_data_len(c));
+    return local_data_is_one(c) ? 0 : arena_pages(call_data_len(c));
 }
 
 static uint32_t local_body_pages(const struct rpc_call *c)
@@ -122,6 +113,16 @@ static void local_copy_body(struct request *r, const struct rpc_call *c)
     if (c->body.len > 0)
         memcpy(body, c->body.base, c->body.len);
     r->pub.body.base = body;
+}
+
+/* Both handlers only queue the loan and wake a task, so within a loop they need no message. */
+static void loan_send(struct loan *l, const struct net *to, void (*run)(struct loop_msg *msg))
+{
+    l->msg.run = run;
+    if (net_loop(l->from) == net_loop(l->to))
+        run(&l->msg);
+    else
+        loop_post(net_loop(to), &l->msg);
 }
 
 /* ---- The sender ---- */
@@ -157,8 +158,7 @@ void local_lend(struct rpc_call *c, struct net *to)
     c->loan = l;
     c->flags |= CALL_IS_LENT;
     call_move(c, CALL_LENT);
-    l->msg.run = local_on_lent;
-    loop_post(net_loop(to), &l->msg);
+    loan_send(l, to, local_on_lent);
 }
 
 void local_recall(struct rpc_call *c)
@@ -226,8 +226,7 @@ static bool loan_unpin(struct loan *l)
 
 static void loan_return(struct loan *l)
 {
-    l->msg.run = local_on_returned;
-    loop_post(net_loop(l->from), &l->msg);
+    loan_send(l, l->from, local_on_returned);
 }
 
 static bool loan_is_over(struct loan *l)

@@ -1,11 +1,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/log.h"
 #include "io/allocator.h"
 #include "net/budget.h"
 #include "net/internal.h"
+#include "net/trust.h"
 
 enum {
     CALLS_EXPECTED = 4096, /* the hash grows beyond, once */
@@ -25,7 +27,8 @@ const char *net_endpoint_str(net_endpoint e, char dst[NET_ENDPOINT_STR])
 static void intake_init(struct intake *in, struct net *n, const struct net_budget *budget)
 {
     in->net = n;
-    in->conn_requests_max = budget->conn_requests;
+    in->channel_requests_max = budget->conn_requests;
+    credit_pool_init(&in->credit, MAX(budget->class_bytes, CREDIT_COST_MAX));
     pool_init(&in->requests, budget->class_requests, sizeof(struct request), 64);
     arena_init(&in->arena, budget->class_bytes / ARENA_PAGE);
     for (int i = 0; i < LINE_COUNT; i++)
@@ -52,15 +55,16 @@ static void net_take_arrival(struct net *n, struct arrival *a)
 {
     struct shake *s = a->shake;
 
-    a->refused = n->conns_incoming >= NET_CONNS_MAX || net_has_left(n, s->hello.target);
+    a->refused = n->conns_incoming >= NET_CONNS_MAX || net_has_left(n, s->hello.target) ||
+                 (!hello_makes_link(&s->hello) && !trust_may_call(n, s->hello.from, s->hello.node));
     if (a->refused) {
         stage_move(&s->stage, a->home);
     } else {
         hello_decide(&s->hello, HELLO_OK, n->config.identity.node, n->config.incarnation);
         if (s->hello.features & HELLO_RDMA)
-            stage_rdma_start(&s->stage, &n->rdma, true, NULL);
+            stage_rdma_start(&s->stage, &n->hub->rdma, true, NULL);
         else if (s->hello.features & HELLO_SHARED)
-            stage_shm_start(&s->stage, &n->shm, &s->hello);
+            stage_shm_start(&s->stage, &n->hub->shm, &s->hello);
         conn_create(n, s, NULL);
     }
     a->msg.run = a->returned;
@@ -110,15 +114,12 @@ int net_create(const struct net_config *config, struct net **out)
     n->config = *config;
     task_init(&n->task, net_step);
     list_init(&n->peers);
-    list_init(&n->conns);
-    list_init(&n->attempts);
     list_init(&n->arrivals);
     local_init(n);
     hash_init(&n->peers_by_endpoint, PEERS_EXPECTED);
     hash_init(&n->calls_by_id, CALLS_EXPECTED);
     net_init_limits(n);
-    shm_init(&n->shm);
-    rdma_init(&n->rdma, config->loop, rdma_permitted_device(&config->identity));
+    hub_join(n);
     for (int i = 0; i < INTAKE_COUNT; i++)
         net_add_arena(n, &n->intakes[i].arena);
     net_add_arena(n, &n->replies);
@@ -127,25 +128,15 @@ int net_create(const struct net_config *config, struct net **out)
     return 0;
 }
 
-/* The loop is dead: nothing comes back, and nobody is told. */
-static void net_destroy_conn(struct conn *c)
-{
-    conn_destroy(c);
-}
-
 void net_destroy(struct net *n)
 {
     struct list *link;
 
-    while ((link = list_pop(&n->conns)) != NULL)
-        net_destroy_conn(container_of(link, struct conn, link));
-    attempt_destroy_all(n);
+    hub_leave(n);
     while ((link = list_pop(&n->peers)) != NULL)
         peer_destroy(container_of(link, struct peer, link));
     local_deinit(n);
     relays_close(n);
-    shm_deinit(&n->shm);
-    rdma_deinit(&n->rdma);
     for (int i = 0; i < INTAKE_COUNT; i++) {
         pool_deinit(&n->intakes[i].requests);
         arena_deinit(&n->intakes[i].arena);
@@ -158,12 +149,13 @@ void net_destroy(struct net *n)
 
 void net_add_memory(struct net *n, void *base, size_t len)
 {
-    rdma_memory_add(&n->rdma.memory, base, len);
+    rdma_memory_add(&n->hub->rdma.memory, base, len);
 }
 
 void net_set_incarnation(struct net *n, uint32_t incarnation)
 {
     n->config.incarnation = incarnation;
+    hub_tell_incarnation(n->hub, n);
 }
 
 uint64_t net_history(const struct net *n)
@@ -186,29 +178,30 @@ void net_rename(struct net *n, net_endpoint self)
     check(atomic_load(&n->withdrawn));
     list_for_each (pos, &n->peers)
         peer_give_up(container_of(pos, struct peer, link));
-    list_for_each (pos, &n->conns) {
-        struct conn *c = container_of(pos, struct conn, link);
-        if (c->state == CONN_OPEN)
-            conn_lose(c, 0, NULL);
-    }
+    hub_close_channels(n->hub, n);
     n->config.self = self;
     atomic_store(&n->renamed, self);
     net_endpoint_str(self, n->name);
+    hub_announce(n->hub);
 }
 
+/* What siblings share counts once: a connection for the net that shook hands. */
 void net_figures(const struct net *n, struct net_figures *out)
 {
-    const struct rdma_figures *r = &n->rdma.figures;
+    const struct rdma_figures *r = &n->hub->rdma.figures;
+    const bool is_first = n->hub->nets.next == &n->hub_link;
 
     *out = (struct net_figures){.sent_tcp = n->sent[0],
                                 .sent_rdma = n->sent[1],
                                 .received_tcp = n->received[0],
                                 .received_rdma = n->received[1],
-                                .placed = r->fetched - r->fetched_spare,
+                                .placed = is_first ? r->fetched - r->fetched_spare : 0,
                                 .shared = n->sent[STAGE_SHARED],
                                 .lent = n->lent};
-    list_for_each (pos, &n->conns) {
+    list_for_each (pos, &n->hub->conns) {
         const struct conn *c = container_of(pos, struct conn, link);
+        if (c->net != n)
+            continue;
         if (stage_is_rdma(&c->stage))
             out->rdma++;
         else
@@ -245,10 +238,10 @@ uint64_t net_silent_ns(const struct net *n, net_endpoint peer)
 {
     uint64_t least = UINT64_MAX;
 
-    list_for_each (pos, &n->conns) {
+    list_for_each (pos, &n->hub->conns) {
         const struct conn *c = container_of(pos, struct conn, link);
         const uint64_t silent = loop_now(n->config.loop) - c->received_ns;
-        if (c->remote == peer && c->state == CONN_OPEN && silent < least)
+        if ((c->remote == peer || link_serves(c, peer)) && c->state == CONN_OPEN && silent < least)
             least = silent;
     }
     return least;

@@ -16,7 +16,10 @@
 
 #include "io/verbs.h"
 
-enum { RDMA_POOLS_MAX = 24, RDMA_CHUNK = 1 << 20 };
+enum {
+    RDMA_POOLS_MAX = 200, /* 64 OSDs may share a loop, and each has three */
+    RDMA_CHUNK = 1 << 20,
+};
 
 #define RDMA_REGISTER_PAUSE_NS (10 * NS_PER_S)
 

@@ -20,8 +20,8 @@ struct relays {
     struct net *owner;
     struct relay_config config;
     uint32_t count;       /* in use in this period */
-    uint32_t addresses;   /* different ones, among the peers that have a ticket */
-    uint32_t connections; /* the bits in peer_lending.relays of all peers */
+    uint32_t addresses;   /* how often one got its first ticket */
+    uint32_t connections; /* the bits in `relays` of the owner's connections */
     uint64_t period_ns;   /* when it began */
     int64_t work_ns;      /* of the owner's loop at that time */
     struct relay *list[RELAYS_MAX];
@@ -29,7 +29,7 @@ struct relays {
 
 void relays_open(struct net *owner, const struct relay_config *config)
 {
-    check(owner->relays == NULL && config->count <= RELAYS_MAX);
+    check(owner->relays == NULL && config->count <= RELAYS_MAX && !net_serves_disk(owner));
     if (config->count == 0)
         return;
     owner->relays = mem_zalloc(sizeof(*owner->relays));
@@ -141,52 +141,57 @@ static void relays_begin_period(struct relays *all, uint64_t now)
 /* ---- Which one gets a call ---- */
 
 /*
- * A peer's relay is its ticket modulo the number of relays. The OSDs of a node get consecutive
- * tickets, and so do the first OSDs of all nodes. OSD ids would not do: those of one node, which may
- * get all reads, are often a multiple of three apart.
+ * A connection's relay is its ticket modulo the number of relays. The loops of a node get consecutive
+ * tickets, and so do the first loops of all nodes. So one node, which may get all reads, is spread too.
  */
-static uint32_t ticket_of(struct relays *all, struct peer *p)
+static uint32_t ticket_of(struct relays *all, struct conn *c)
 {
     uint32_t last = 0;
 
-    if (p->lending.ticket != 0)
-        return p->lending.ticket;
-    list_for_each (pos, &all->owner->peers) {
-        const struct peer *other = container_of(pos, struct peer, link);
-        if (loop_addr_equal(&other->conn_addr, &p->conn_addr))
-            last = MAX(last, other->lending.ticket);
+    if (c->relay_ticket != 0)
+        return c->relay_ticket;
+    list_for_each (pos, &all->owner->hub->conns) {
+        const struct conn *other = container_of(pos, struct conn, link);
+        if (loop_addr_equal(&other->addr, &c->addr))
+            last = MAX(last, other->relay_ticket);
     }
-    p->lending.ticket = last != 0 ? last + 1 : ++all->addresses;
-    return p->lending.ticket;
+    c->relay_ticket = last != 0 ? last + 1 : ++all->addresses;
+    return c->relay_ticket;
 }
 
 /*
- * Whenever the number of relays changes, most peers get another one, and the old connection stays open
- * for a while. At the limit, a peer keeps a relay that it has had. Returns false if it has none (N8).
+ * Whenever the number of relays changes, most links get another one, and the old relay's stays open
+ * for a while. At the limit, a link keeps a relay that it has had. Returns false if it has none (N8).
  */
-static bool relay_choose(struct relays *all, struct peer *p, uint32_t *index)
+static bool relay_choose(struct relays *all, struct conn *c, uint32_t *index)
 {
     const uint32_t max = all->config.connections_max;
 
-    *index = ticket_of(all, p) % all->count;
-    if ((p->lending.relays & 1u << *index) != 0)
+    *index = ticket_of(all, c) % all->count;
+    if ((c->relays & 1u << *index) != 0)
         return true;
     if (max == 0 || all->connections < max) {
         all->connections++;
-        p->lending.relays |= 1u << *index;
+        c->relays |= 1u << *index;
         return true;
     }
     for (*index = all->count; (*index)-- > 0;) {
-        if ((p->lending.relays & 1u << *index) != 0)
+        if ((c->relays & 1u << *index) != 0)
             return true;
     }
     return false;
 }
 
+void relays_forget(const struct conn *c)
+{
+    if (c->relays != 0)
+        c->net->relays->connections -= (uint32_t)__builtin_popcount(c->relays);
+}
+
 /* Calls within the process need no socket, and those over RDMA are not copied. So neither is lent. */
 static bool peer_suits(const struct peer *p, uint64_t now)
 {
-    return p->conn != NULL && p->conn->stage.rdma == NULL && peer_local(p) == NULL &&
+    return p->channel != NULL && p->channel->conn->stage.rdma == NULL && peer_local(p) == NULL &&
            now >= p->lending.paused_until_ns;
 }
 
@@ -204,7 +209,8 @@ bool relay_offer(struct net *owner, struct rpc_call *c, const struct relay_work 
 
     struct peer *p = peer_get(owner, c->to);
     uint32_t index;
-    if (!peer_suits(p, now) || p->calls >= NET_CALLS_MAX || !relay_choose(all, p, &index))
+    if (!peer_suits(p, now) || p->calls >= NET_CALLS_MAX ||
+        !relay_choose(all, p->channel->conn, &index))
         return false;
     struct relay *r = all->list[index] != NULL ? all->list[index] : relay_start(all, index);
     if (r == NULL || now < atomic_load_explicit(&r->net->lends_until_ns, memory_order_relaxed))

@@ -1,7 +1,7 @@
 /*
  * Network loops (*relays*): other loops of this process that make calls for a busy net, the *owner*.
  * A relay has connections of its own, so it takes over the socket, TLS and the caller's checksums.
- * Each peer is served by one relay. README.md has the rules, N1 to N8.
+ * Each of the owner's links is served by one relay. README.md has the rules, N1 to N8.
  *
  * A lent call keeps the whole contract of rpc.h, and done() runs on the owner's loop.
  *
@@ -27,7 +27,7 @@ struct relay_config {
     void *arg;
 };
 
-/* At most once for a net. No thread is started before it is needed. */
+/* At most once for a net, which is no OSD's. No thread is started before it is needed. */
 void relays_open(struct net *owner, const struct relay_config *config);
 
 /* Work on a call's memory that goes with it. These functions may run on another thread, so they may

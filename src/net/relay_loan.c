@@ -100,7 +100,7 @@ static void loan_start(struct relay_loan *l)
     struct rpc_call *c = l->call, *proxy = &l->proxy;
     struct peer *p = peer_get(net, c->to);
 
-    if (p->conn == NULL || !loop_addr_equal(&p->conn_addr, &l->addr)) {
+    if (p->channel == NULL || !loop_addr_equal(&p->channel->conn->addr, &l->addr)) {
         p->lending.owner_addr = l->addr;
         peer_connect_once(p);
         l->is_declined = true;
@@ -189,7 +189,7 @@ void relay_lend(struct relay *r, struct rpc_call *c, const struct relay_work *wo
 
     l->call = c;
     l->work = work;
-    l->addr = p->conn_addr;
+    l->addr = p->channel->conn->addr;
     l->trips = 1;
     c->relay_loan = l;
     c->flags |= CALL_IS_LENT;

@@ -53,32 +53,33 @@ void intake_wake(struct intake *in)
 
     for (int i = LINE_SMALL; i < LINE_COUNT; i++) {
         if (!list_empty(&in->lines[i]))
-            loop_wake(l, &container_of(in->lines[i].next, struct conn, intake_link)->task);
+            loop_wake(l, &container_of(in->lines[i].next, struct channel, intake_link)->task);
     }
     if (!list_empty(&in->lines[LINE_LOCALS]))
         loop_wake(l, &in->net->task);
 }
 
-void intake_leave(struct conn *conn)
+void intake_leave(struct channel *ch)
 {
-    if (list_empty(&conn->intake_link))
+    if (list_empty(&ch->intake_link))
         return;
-    list_remove(&conn->intake_link);
-    intake_wake(conn->intake);
+    list_remove(&ch->intake_link);
+    intake_wake(ch->intake);
 }
 
-static enum intake_line intake_line_of(const struct conn *conn, uint32_t pages)
+static enum intake_line intake_line_of(const struct channel *ch, uint32_t pages)
 {
-    if (conn == NULL)
+    if (ch == NULL)
         return LINE_LOCALS;
     return pages > 0 ? LINE_LARGE : LINE_SMALL;
 }
 
-static bool intake_is_first(const struct intake *in, enum intake_line line, const struct conn *conn)
+static bool intake_is_first(const struct intake *in, enum intake_line line,
+                            const struct channel *ch)
 {
     const struct list *head = &in->lines[line];
 
-    return conn == NULL || list_empty(head) || head->next == &conn->intake_link;
+    return ch == NULL || list_empty(head) || head->next == &ch->intake_link;
 }
 
 /* Is nobody waiting in the lines between the one that was served last and this one? */
@@ -121,7 +122,7 @@ static struct request *intake_take(struct intake *in, uint32_t pages)
     r->state = REQUEST_RECEIVING;
     r->net = in->net;
     r->intake = in;
-    r->conn = NULL;
+    r->channel = NULL;
     r->loan = NULL;
     r->reply_run = NULL;
     r->reply_pages = 0;
@@ -135,29 +136,29 @@ struct request *intake_pass(struct intake *in)
     return intake_may_pass(in, 0) ? intake_take(in, 0) : NULL;
 }
 
-struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t pages)
+struct request *intake_admit(struct intake *in, struct channel *ch, uint32_t pages)
 {
-    if (conn != NULL && conn->requests >= in->conn_requests_max) {
-        intake_leave(conn); /* it waits for its own, and nobody waits behind it */
+    if (ch != NULL && ch->requests >= in->channel_requests_max) {
+        intake_leave(ch); /* it waits for its own, and nobody waits behind it */
         return NULL;
     }
-    enum intake_line line = intake_line_of(conn, pages);
+    enum intake_line line = intake_line_of(ch, pages);
     bool is_turn = intake_is_turn(in, line);
     struct request *r = NULL;
-    if (intake_is_first(in, line, conn) && (is_turn || intake_may_pass(in, pages)))
+    if (intake_is_first(in, line, ch) && (is_turn || intake_may_pass(in, pages)))
         r = intake_take(in, pages);
     if (r == NULL) {
-        if (conn != NULL && list_empty(&conn->intake_link))
-            list_push(&in->lines[line], &conn->intake_link);
+        if (ch != NULL && list_empty(&ch->intake_link))
+            list_push(&in->lines[line], &ch->intake_link);
         return NULL;
     }
 
-    r->conn = conn;
+    r->channel = ch;
     if (is_turn)
         in->served = line;
-    if (conn != NULL) {
-        conn->requests++;
-        list_remove(&conn->intake_link);
+    if (ch != NULL) {
+        ch->requests++;
+        list_remove(&ch->intake_link);
     }
     intake_wake(in);
     return r;
@@ -170,8 +171,8 @@ void request_handle(struct request *r)
     struct net *n = r->net;
 
     request_move(r, REQUEST_HANDLING);
-    if (r->conn != NULL)
-        list_push(&r->conn->waiting, &r->link);
+    if (r->channel != NULL)
+        list_push(&r->channel->waiting, &r->link);
     if (r->to_incarnation != 0 && r->to_incarnation != n->config.incarnation) {
         rpc_reply_status(&r->pub, -ESTALE);
         return;
@@ -186,18 +187,18 @@ static bool reply_is_beyond_share(const struct request *r, uint32_t pages)
     const uint32_t taken = a->used + pages, left = taken < a->pages ? a->pages - taken : 0;
 
     return left < a->pages / 4 &&
-           (r->conn != NULL ? r->conn->reply_pages : r->net->local_reply_pages) > left / 2;
+           (r->channel != NULL ? r->channel->reply_pages : r->net->local_reply_pages) > left / 2;
 }
 
 void rpc_request_address(struct rpc_request *req, char dst[LOOP_ADDR_STR])
 {
-    const struct conn *c = container_of(req, struct request, pub)->conn;
+    const struct channel *ch = container_of(req, struct request, pub)->channel;
     struct loop_addr peer;
 
     dst[0] = '\0';
-    if (c == NULL || c->stage.conn == NULL)
+    if (ch == NULL)
         return;
-    loop_conn_peer(c->stage.conn, &peer);
+    loop_conn_peer(ch->conn->stage.conn, &peer);
     loop_addr_format(&peer, dst, LOOP_ADDR_STR);
 }
 
@@ -214,8 +215,8 @@ void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
     const uint32_t pages = arena_pages(len);
     r->reply_run = reply_is_beyond_share(r, pages) ? NULL : arena_get(&r->net->replies, pages);
     r->reply_pages = r->reply_run != NULL ? pages : 0;
-    if (r->conn != NULL)
-        r->conn->reply_pages += r->reply_pages;
+    if (r->channel != NULL)
+        r->channel->reply_pages += r->reply_pages;
     else if (r->loan != NULL)
         r->net->local_reply_pages += r->reply_pages;
     return r->reply_run;
@@ -245,12 +246,12 @@ void rpc_reply(struct rpc_request *req)
         r->net->local_reply_pages -= r->reply_pages;
         local_reply(r);
         request_finish(r);
-    } else if (r->conn == NULL || req->oneway) {
+    } else if (r->channel == NULL || req->oneway) {
         request_finish(r);
     } else {
         request_keep_body(r);
         request_move(r, REQUEST_QUEUED);
-        conn_send_reply(r->conn, r);
+        channel_send_reply(r->channel, r);
     }
 }
 
@@ -261,21 +262,20 @@ void request_sending(struct request *r)
     request_move(r, REQUEST_SENDING);
 }
 
-/* The connection may go now, or take another request. */
-void request_leave_conn(struct request *r)
+void request_leave_channel(struct request *r)
 {
-    list_remove(&r->link);
-    if (r->conn == NULL)
+    if (r->channel == NULL)
         return;
-    r->conn->requests--;
-    r->conn->reply_pages -= r->reply_pages;
-    loop_wake(net_loop(r->net), &r->conn->task);
-    r->conn = NULL;
+    if (r->channel->requests-- == r->intake->channel_requests_max) /* it may take another one */
+        loop_wake(net_loop(r->net), &r->channel->task);
+    r->channel->reply_pages -= r->reply_pages;
+    r->channel = NULL;
 }
 
 void request_finish(struct request *r)
 {
-    request_leave_conn(r);
+    list_remove(&r->link);
+    request_leave_channel(r);
     request_move(r, REQUEST_FINISHED);
     loop_wake(net_loop(r->net), &r->task);
 }
@@ -284,7 +284,8 @@ void request_free(struct request *r)
 {
     struct intake *in = r->intake;
 
-    request_leave_conn(r);
+    list_remove(&r->link);
+    request_leave_channel(r);
     if (r->run != NULL)
         arena_put(&in->arena, r->run, r->run_pages);
     if (r->reply_run != NULL)

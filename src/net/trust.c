@@ -1,5 +1,6 @@
 #include "net/trust.h"
 
+#include "base/mutant.h"
 #include "net/grant.h"
 #include "net/hosts.h"
 
@@ -99,6 +100,35 @@ bool trust_accepts_server(const struct shake *s)
     return !host_is_client(s->host) && (h->state != HELLO_WELCOMED || h->node == s->host);
 }
 
+/* ---- Channels ---- */
+
+bool trust_may_name(const struct conn *c, net_endpoint caller)
+{
+    if (net_endpoint_kind(c->remote) == NET_OSD)
+        return net_endpoint_kind(caller) == NET_OSD;
+    return caller == c->remote || !RULE(own_name_only);
+}
+
+/* A new OSD may be ahead of our map. */
+bool trust_may_call(const struct net *n, net_endpoint caller, uint32_t node)
+{
+    const struct net_config *config = &n->config;
+
+    if (net_endpoint_kind(caller) != NET_OSD || config->node_of == NULL)
+        return true;
+    const uint32_t home = config->node_of(config->arg, caller);
+    return home == 0 || home == node || !RULE(own_osds_only);
+}
+
+/* An opener has proven its node, but only claims its address. */
+bool trust_leads_to(const struct conn *c, const struct net *n, net_endpoint callee)
+{
+    const struct net_config *config = &n->config;
+
+    return c->is_opener || config->node_of == NULL ||
+           config->node_of(config->arg, callee) == c->remote_node || !RULE(proof_of_callee);
+}
+
 /* ---- Open connections ---- */
 
 static const char *review_keyless(const struct conn *c, struct net_hosts *hosts)
@@ -107,7 +137,7 @@ static const char *review_keyless(const struct conn *c, struct net_hosts *hosts)
 
     if (hosts->is_enforced)
         return "the shared secret is no longer accepted";
-    if (c->is_client)
+    if (c->is_opener)
         return c->stage.tls == NULL && hosts->uses_key ? "reconnecting with host keys" : NULL;
     loop_conn_peer(c->stage.conn, &addr);
     net_hosts_note_keyless(hosts, &addr, loop_now(net_loop(c->net)));

@@ -26,6 +26,14 @@ bool trust_accepts_server(const struct shake *s);
 uint32_t trust_host_of(const struct stage *stage, struct net_tls *tls);
 bool trust_knows_secret(const struct shake *s);
 
+/* May the other side of a link open a channel in this name? An OSD speaks for those of its loop, and anybody else
+ * for itself alone. */
+bool trust_may_name(const struct conn *c, net_endpoint caller);
+/* Is the caller not known to be on another node than the one that it calls from? */
+bool trust_may_call(const struct net *n, net_endpoint caller, uint32_t node);
+/* May `n` believe a link whose roster has this callee? */
+bool trust_leads_to(const struct conn *c, const struct net *n, net_endpoint callee);
+
 /* At each tick. Returns why the connection must end, or NULL. */
 const char *trust_review(struct conn *c);
 

@@ -45,7 +45,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     check(f.body_len <= NET_BODY_MAX && f.data_len <= NET_DATA_MAX);
     frame_encode(&f, again);
-    check(memcmp(header, again, 60) == 0 && memcmp(header + 68, again + 68, 8) == 0);
+    check(memcmp(header, again, sizeof(header)) == 0);
+    if (f.type >= FRAME_PING) /* no credit covers these */
+        check(f.data_len == 0 &&
+              f.body_len <= (f.type == FRAME_ROSTER ? NET_SIBLINGS_MAX * FRAME_ROSTER_ENTRY : 0));
     if (size >= sizeof(header) + f.body_len)
         frame_check_body(&f, data + sizeof(header));
     return 0;

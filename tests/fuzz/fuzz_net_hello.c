@@ -25,7 +25,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .self = net_endpoint_make(NET_OSD, 1),
         .target = net_endpoint_make(NET_OSD, 2),
         .version_min = 1,
-        .version_max = 3,
+        .version_max = NET_VERSION,
+        .features = HELLO_LINK,
     };
     struct hello h;
     uint8_t *room;
@@ -57,5 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     check(h.state != HELLO_WELCOMED && h.state != HELLO_AWAIT_ROUTE &&
           h.state != HELLO_AWAIT_WELCOME);
+    check(!hello_makes_link(&h) ||
+          (h.version >= HELLO_LINK_VERSION && net_endpoint_kind(h.target) == NET_OSD));
     return 0;
 }

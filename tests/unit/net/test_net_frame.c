@@ -29,6 +29,8 @@ static const struct frame example = {
     .body_len = 3,
     .data_len = 4096,
     .body_crc = 0xdeadbeef,
+    .channel = 7,
+    .credit = 8,
 };
 
 static int decode(const struct frame *f, struct frame *out)
@@ -92,6 +94,8 @@ static void the_layout_is_what_the_header_file_says(void **state)
     assert_int_equal(get_u64(header + 32), example.revision);
     assert_int_equal(get_u32(header + 52), 3);
     assert_int_equal(get_u32(header + 56), 4096);
+    assert_int_equal(get_u32(header + 60), 7);
+    assert_int_equal(get_u32(header + 64), 8);
     assert_int_equal(get_u32(header + 76), crc32c(0, header, 76));
 }
 
@@ -118,7 +122,9 @@ static void what_is_over_a_limit_or_of_no_meaning_is_refused(void **state)
     assert_int_equal(decode_with(56, UINT32_MAX, 4), -EMSGSIZE);
     assert_int_equal(decode_with(4, FRAME_VERSION + 1, 2), -EPROTONOSUPPORT);
     assert_int_equal(decode_with(8, 0, 4), -EPROTO);
-    assert_int_equal(decode_with(8, FRAME_PING + 1, 4), -EPROTO);
+    assert_int_equal(decode_with(8, FRAME_BYE + 1, 4), -EPROTO);
+    for (uint32_t note = FRAME_OPEN; note <= FRAME_BYE; note++)
+        assert_int_equal(decode_with(8, note, 4), -EPROTO);
     assert_int_equal(decode_with(8, FRAME_PING, 4), -EPROTO); /* a ping has no id, body, data */
     assert_int_equal(decode_with(16, 0, 8), -EPROTO);
     assert_int_equal(decode_with(48, 1, 4), -EPROTO);

@@ -10,6 +10,7 @@
 enum {
     IDLE_BYTES_MAX = 32 << 10, /* at each end */
     CONNS = 16,
+    FIRST = 2, /* no roster has these OSDs, so each gets a link of its own */
 };
 
 /* A sanitizer has its own allocator. */
@@ -26,7 +27,7 @@ static size_t heap_bytes(void)
 
 static bool is_quiet(const struct net *n)
 {
-    list_for_each (pos, &n->conns) {
+    list_for_each (pos, &n->hub->conns) {
         if (container_of(pos, struct conn, link)->rx_buf.size > ELASTIC_SIZE_MIN)
             return false;
     }
@@ -41,7 +42,7 @@ static void check_idle_bytes(bool encrypts)
     world_open(&w, encrypts);
     const size_t before = heap_bytes();
     const size_t ends = 2 * (size_t)CONNS;
-    for (uint32_t i = 1; i <= CONNS; i++)
+    for (uint32_t i = FIRST; i < FIRST + CONNS; i++)
         echo(&w, i, DATA);
     const uint64_t end_ns = loop_now(w.loop) + PATIENCE_S * NS_PER_S;
     size_t bytes = 0;
@@ -56,7 +57,7 @@ static void check_idle_bytes(bool encrypts)
     assert_int_equal(figures.tcp, CONNS);
 
     /* Around the size of a buffer that has shrunk, and far beyond it. */
-    for (uint32_t i = 1; i <= CONNS; i++) {
+    for (uint32_t i = FIRST; i < FIRST + CONNS; i++) {
         echo(&w, i, ELASTIC_SIZE_MIN - FRAME_HEADER - 24 + 2 * i);
         echo(&w, i, DATA);
     }

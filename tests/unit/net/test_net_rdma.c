@@ -194,8 +194,8 @@ static int call(struct world *w, uint16_t kind)
 /* The only connection there is. */
 static bool is_rdma(const struct net *n)
 {
-    assert_false(list_empty(&n->conns));
-    return stage_is_rdma(&container_of(n->conns.next, struct conn, link)->stage);
+    assert_false(list_empty(&n->hub->conns));
+    return stage_is_rdma(&container_of(n->hub->conns.next, struct conn, link)->stage);
 }
 
 static void assert_transport(struct world *w, bool rdma)
@@ -253,7 +253,7 @@ static void it_is_used_only_if_both_sides_have_tls_off(void **state)
             const bool is_plain = server == TLS_OFF && client == TLS_OFF;
 
             assert_transport(w, is_plain);
-            const struct conn *c = container_of(w->client.net->conns.next, struct conn, link);
+            const struct conn *c = container_of(w->client.net->hub->conns.next, struct conn, link);
             assert_int_equal(stage_is_encrypted(&c->stage), !is_plain);
             world_close(w);
             net_tls_destroy(server_tls);
@@ -265,8 +265,8 @@ static void it_is_used_only_if_both_sides_have_tls_off(void **state)
 static void a_block_is_written_and_read_without_a_copy(void **state)
 {
     struct world *w = world_open(true, true);
-    const struct rdma_figures *client = &w->client.net->rdma.figures;
-    const struct rdma_figures *server = &w->server.net->rdma.figures;
+    const struct rdma_figures *client = &w->client.net->hub->rdma.figures;
+    const struct rdma_figures *server = &w->server.net->hub->rdma.figures;
     const uint64_t proofs = UINT64_C(2) * RDMA_MESSAGE_BYTES;
 
     (void)state;
@@ -304,13 +304,13 @@ static void what_may_not_be_locked_is_copied(void **state)
     sim_verbs_limit(w->client.device, 400 << 10);
     sim_verbs_limit(w->server.device, 400 << 10);
     assert_transport(w, true);
-    assert_int_equal(w->client.net->rdma.figures.offered, 0);
+    assert_int_equal(w->client.net->hub->rdma.figures.offered, 0);
     world_close(w);
 }
 
 static void lose_connection(struct world *w)
 {
-    conn_lose(container_of(w->client.net->conns.next, struct conn, link), -EPIPE, "test");
+    conn_lose(container_of(w->client.net->hub->conns.next, struct conn, link), -EPIPE, "test");
     sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
 }
 
@@ -330,8 +330,7 @@ static void a_device_that_fails_is_replaced_by_tcp(void **state)
 static void a_path_that_does_not_work_is_left_for_a_minute(void **state)
 {
     struct world *w = world_open(true, true);
-    const uint64_t *until =
-        &peer_get(w->client.net, net_endpoint_make(NET_OSD, 1))->no_rdma_until_ns;
+    const uint64_t *until = attempts_rdma_pause(w->client.net->hub, &w->addr);
 
     (void)state;
     sim_fabric_cut(w->fabric, true);
@@ -375,10 +374,10 @@ static void end_server_connection(struct loop_timer *t)
 {
     struct world *w = container_of(t, struct world, timer);
 
-    if (w->server.net->rdma.figures.received == 0)
+    if (w->server.net->hub->rdma.figures.received == 0)
         loop_timer_start(w->server.loop, t, loop_now(w->server.loop) + 100);
     else
-        conn_lose(container_of(w->server.net->conns.next, struct conn, link), -EPIPE, "test");
+        conn_lose(container_of(w->server.net->hub->conns.next, struct conn, link), -EPIPE, "test");
 }
 
 /* As with too small an MTU: only the server, which fetches, sees its pair fail. */
@@ -388,7 +387,7 @@ static void a_path_over_which_nothing_is_fetched_is_left_too(void **state)
 
     (void)state;
     assert_transport(w, true);
-    w->server.net->rdma.figures.received = 0;
+    w->server.net->hub->rdma.figures.received = 0;
     loop_timer_init(&w->timer, end_server_connection);
     loop_timer_start(w->server.loop, &w->timer, loop_now(w->server.loop));
     assert_int_not_equal(call(w, KIND_WRITE), 0);
@@ -478,7 +477,7 @@ static void a_connection_may_be_lost_during_a_trial(void **state)
         sim_fabric_cut(w->fabric, false);
         assert_true(sim_run_until_true(w->sim, moment == 0 ? has_trial : has_second, p,
                                        sim_now(w->sim) + 2 * RDMA_AVOID_NS));
-        conn_lose(moment == 2 ? p->second : p->conn, -EPIPE, "test");
+        conn_lose((moment == 2 ? p->second : p->channel)->conn, -EPIPE, "test");
         sim_run_until(w->sim, sim_now(w->sim) + 2 * RDMA_AVOID_NS);
         assert_transport(w, true);
         assert_int_equal(w->server.net->conns_incoming, 1);
@@ -661,17 +660,17 @@ static void a_failed_registration_is_tried_again(void **state)
     assert_transport(w, true);
     sim_verbs_limit(w->client.device, UINT64_MAX);
     assert_transport(w, true);
-    assert_int_equal(w->client.net->rdma.figures.offered, 0);
+    assert_int_equal(w->client.net->hub->rdma.figures.offered, 0);
     sim_run_until(w->sim, sim_now(w->sim) + RDMA_REGISTER_PAUSE_NS + NS_PER_S);
     assert_transport(w, true);
-    assert_int_equal(w->client.net->rdma.figures.offered, BLOCK);
+    assert_int_equal(w->client.net->hub->rdma.figures.offered, BLOCK);
     world_close(w);
 }
 
 static void memory_is_registered_when_it_is_used(void **state)
 {
     struct world *w = world_open(true, true);
-    struct rdma_memory *m = &w->client.net->rdma.memory;
+    struct rdma_memory *m = &w->client.net->hub->rdma.memory;
     const size_t size = (size_t)3 * RDMA_CHUNK;
     uint8_t *pool = mem_alloc_aligned(size, 4096);
     struct verbs_key key;

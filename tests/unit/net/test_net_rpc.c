@@ -314,6 +314,8 @@ static void node_start(struct node *node, enum net_kind kind, uint32_t incarnati
     config.identity.node = node->number;
     node->rdma = rdma_of_tests ? sim_verbs_create(node->w->fabric, node->host) : NULL;
     config.identity.rdma = node->rdma;
+    if (kind == NET_OSD)
+        config.identity.advertise = node->addr;
     if (config.self == 0)
         config.self = net_endpoint_make(kind, node->number);
     config.incarnation = incarnation;

@@ -161,9 +161,9 @@ static int call(struct world *w)
 /* Of the only connection there is. */
 static bool is_encrypted(const struct net *n)
 {
-    assert_false(list_empty(&n->conns));
-    assert_ptr_equal(n->conns.next->next, &n->conns);
-    return container_of(n->conns.next, struct conn, link)->stage.tls != NULL;
+    assert_false(list_empty(&n->hub->conns));
+    assert_ptr_equal(n->hub->conns.next->next, &n->hub->conns);
+    return container_of(n->hub->conns.next, struct conn, link)->stage.tls != NULL;
 }
 
 static void it_begins_when_all_members_know_it(void **state)
@@ -244,7 +244,7 @@ static void another_secret_gets_nobody_in(void **state)
     (void)state;
     net_tls_demand(w->client.identity.tls);
     assert_int_equal(call(w), -EACCES);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     world_close(w);
 }
 
@@ -273,7 +273,7 @@ static void a_token_opens_nothing_but_the_way_to_join(void **state)
     show_token(w, 60);
     assert_int_equal(call_to(w, net_endpoint_make(NET_OSD, 1)), -EPIPE);
     assert_int_equal(call_to(w, net_endpoint_make(NET_VOLUMES, 1)), -EPIPE);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     assert_int_equal(call_to(w, net_endpoint_make(NET_CONTROL, 1)), 0);
     world_close(w);
 }
@@ -285,7 +285,7 @@ static void a_token_whose_time_is_over_opens_nothing(void **state)
     (void)state;
     show_token(w, -2);
     assert_int_equal(call_to(w, net_endpoint_make(NET_CONTROL, 1)), -EACCES);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     world_close(w);
 }
 
@@ -296,7 +296,7 @@ static void set_keys(struct side *s, const struct keys *k)
 
 static void lose_connection(struct world *w)
 {
-    conn_lose(container_of(w->client.net->conns.next, struct conn, link), -EPIPE, "test");
+    conn_lose(container_of(w->client.net->hub->conns.next, struct conn, link), -EPIPE, "test");
     sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
 }
 
@@ -339,7 +339,7 @@ static void certificates_are_replaced_while_calls_go_on(void **state)
     assert_int_equal(call(w), 0);
     set_keys(&w->server, &keys[KEYS_ONLY]);
     sim_run_until(w->sim, sim_now(w->sim) + 2 * NS_PER_S);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     assert_int_equal(call(w), -EACCES);
     world_close(w);
 }
@@ -354,13 +354,13 @@ static void a_node_that_was_removed_is_shut_out(void **state)
     assert_int_equal(call(w), 0);
     net_shut_out(w->server.net, 3);
     sim_run_until(w->sim, sim_now(w->sim) + 2 * NS_PER_S);
-    assert_false(list_empty(&w->server.net->conns)); /* it was another one */
+    assert_false(list_empty(&w->server.net->hub->conns)); /* it was another one */
     net_shut_out(w->server.net, w->client.identity.node);
     sim_run_until(w->sim, sim_now(w->sim) + 2 * NS_PER_S);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     assert_int_equal(call(w), -EPIPE);
     assert_int_equal(w->lost, -ENOENT); /* it is told why */
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     world_close(w);
 
     w = world_open(true, true, 1); /* nobody asks it for anything either */
@@ -601,7 +601,7 @@ static void a_revoked_key_loses_its_connection_whether_encrypted_or_not(void **s
         assert_int_equal(w->from_host, 2);
         list_keys(&w->server, SERVER_KEY);
         sim_run_until(w->sim, sim_now(w->sim) + 600 * NS_PER_MS);
-        assert_true(list_empty(&w->server.net->conns));
+        assert_true(list_empty(&w->server.net->hub->conns));
         assert_int_equal(call(w), -EPIPE);
         list_keys(&w->server, ALL_KEYS);
         assert_int_equal(call(w), 0);
@@ -669,7 +669,7 @@ static void a_node_key_without_the_ca_opens_nothing_even_before_enforcement(void
     assert_int_equal(call(w), -EPIPE);
     net_hosts_set(net_tls_hosts(w->server.identity.tls), &(struct host_list){0});
     assert_int_equal(call(w), -EPIPE);
-    assert_true(list_empty(&w->server.net->conns));
+    assert_true(list_empty(&w->server.net->hub->conns));
     world_close(w);
 }
 
