@@ -24,6 +24,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/state.h"
 #include "net/attempt.h"
 
@@ -288,15 +289,27 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
     peer_tell_lost(p, is_of_another_life ? -EPIPE : peer_lost_why(error));
 }
 
-/* Has the address changed while we wait for an answer from the old one? */
-static bool peer_attempt_is_stale(const struct peer *p)
+static bool peer_has_moved(const struct peer *p, const struct loop_addr *from)
 {
     const struct net_config *config = &p->net->config;
     struct loop_addr addr;
 
+    return config->resolve(config->arg, p->endpoint, &addr) == 0 && !loop_addr_equal(&addr, from);
+}
+
+/* Has the address changed while we wait for an answer from the old one? */
+static bool peer_attempt_is_stale(const struct peer *p)
+{
     attempt_see_resolved(p->attempt);
-    return config->resolve(config->arg, p->endpoint, &addr) == 0 &&
-           !loop_addr_equal(&addr, &p->attempt->addr);
+    return peer_has_moved(p, &p->attempt->addr);
+}
+
+/* The node that a disk has left may run on, and would refuse our calls for ever. */
+static void peer_follow_disk(struct peer *p)
+{
+    if (net_endpoint_kind(p->endpoint) == NET_OSD && peer_has_moved(p, &p->channel->conn->addr) &&
+        RULE(following_of_disk))
+        channel_close(p->channel, 0, true);
 }
 
 static void peer_step_connecting(struct peer *p)
@@ -334,6 +347,8 @@ static void peer_step(struct task *task)
     struct peer *p = container_of(task, struct peer, task);
 
     peer_lend_waiting(p);
+    if (p->kicked && p->channel != NULL)
+        peer_follow_disk(p);
     if (p->state == PEER_UP && p->channel == NULL) {
         int why = p->lost;
         p->lost = 0;

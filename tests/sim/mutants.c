@@ -679,6 +679,8 @@ static const struct mutant_case cases[] = {
          TEST(test_net_link, a_silent_peer_is_reported_in_its_last_incarnation)),
     CASE("no_reset_at_rename", "J4", "a renamed OSD gets the calls of its predecessor",
          TEST(test_net_link, a_renamed_osd_loses_its_channels_and_its_siblings_keep_theirs)),
+    CASE("no_following_of_disk", "J4", "a disk that has moved is called at its old node",
+         TEST(test_net_link, a_channel_follows_its_disk_to_another_node)),
     CASE("no_refusal_after_resolving", "J5, R7", "a refusal counts for a life that has begun since",
          TEST(test_net_link, a_refusal_counts_only_for_what_was_resolved_before_its_connect)),
     CASE("no_own_name_only", "J6", "a client speaks for anybody",

@@ -219,6 +219,32 @@ static void clients_that_have_all_their_credit_parked_stop_no_node(void **state)
         assert_int_equal(call(10, 20, NET_DATA_MAX), 0);
 }
 
+static void ignore_call(struct rpc_call *c)
+{
+    (void)c;
+}
+
+static void messages_without_replies_never_wait_for_credit(void **state)
+{
+    static struct rpc_call message;
+    const struct iovec iov = {w.sent, 4096};
+
+    (void)state;
+    world_open(plain);
+    assert_int_equal(call(10, 20, 0), 0);
+    for (uint32_t i = 0; i < 3 * CREDIT_BASE / 4096; i++) {
+        message = (struct rpc_call){.to = osd(20),
+                                    .data = &iov,
+                                    .data_count = 1,
+                                    .deadline_ns = UINT64_MAX,
+                                    .done = ignore_call};
+        rpc_send_start(end_of(10)->net, &message);
+        pass(3 * MS);
+    }
+    assert_int_equal(end_of(20)->handled, 1 + 3 * CREDIT_BASE / 4096);
+    assert_int_equal(end_of(20)->net->intakes[INTAKE_NODES].credit.standing, 0);
+}
+
 static void no_request_overtakes_a_parked_one(void **state)
 {
     (void)state;
@@ -405,6 +431,21 @@ static void a_disk_that_has_moved_is_not_called_on_the_link_to_its_old_node(void
     assert_int_equal(end_of(30)->handled, 1);
 }
 
+static void a_channel_follows_its_disk_to_another_node(void **state)
+{
+    (void)state;
+    world_open(plain);
+    assert_int_equal(call(10, 20, 0), 0);
+    net_withdraw(end_of(20)->net);
+    net_withdraw(end_of(30)->net);
+    net_rename(end_of(30)->net, osd(20));
+    w.homes[20] = 3;
+    net_kick(end_of(10)->net);
+    pass(MS);
+    assert_int_equal(call(10, 20, 0), 0);
+    assert_int_equal(end_of(30)->handled, 1);
+}
+
 /* ---- Names ---- */
 
 static void a_client_may_speak_only_for_itself(void **state)
@@ -535,6 +576,7 @@ int main(void)
         LINK_TEST(the_previous_release_gets_a_connection_for_each_pair_and_direction),
         LINK_TEST(a_hung_osd_stops_no_other_and_no_reply),
         LINK_TEST(clients_that_have_all_their_credit_parked_stop_no_node),
+        LINK_TEST(messages_without_replies_never_wait_for_credit),
         LINK_TEST(no_request_overtakes_a_parked_one),
         LINK_TEST(a_cancelled_call_that_lacked_credit_holds_up_no_smaller_one),
         LINK_TEST(the_credit_of_a_lost_link_serves_others),
@@ -545,6 +587,7 @@ int main(void)
         LINK_TEST(a_refusal_counts_only_for_what_was_resolved_before_its_connect),
         LINK_TEST(a_renamed_osd_loses_its_channels_and_its_siblings_keep_theirs),
         LINK_TEST(a_disk_that_has_moved_is_not_called_on_the_link_to_its_old_node),
+        LINK_TEST(a_channel_follows_its_disk_to_another_node),
         LINK_TEST(a_client_may_speak_only_for_itself),
         LINK_TEST(a_node_may_speak_only_for_its_own_osds),
         LINK_TEST(a_node_that_claims_the_address_and_osd_of_another_gets_no_calls),
