@@ -399,10 +399,14 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
         .refuse = read_on_refuse,
     };
     struct store_id id = osd_head_id(o, &io);
-    if (osd_use_start(pg, &id, &r->use) != 0 || !read_charge(r))
+    if (osd_use_start(pg, &id, &r->use) != 0 || !read_charge(r)) {
         read_finish(r, -EBUSY);
-    else
-        MARK_IF(!r->begun, read_waits_for_a_write);
+    } else if (r->begun) { /* its turn is now, so what admission has checked still holds */
+        task_cancel(&r->task);
+        read_start_store(r);
+    } else {
+        MARK(read_waits_for_a_write);
+    }
 }
 
 void osd_reads_reset(struct osd_pg *pg)
