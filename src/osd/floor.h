@@ -18,6 +18,7 @@ struct osd_floor {
     struct hash_link by_key;
     struct list link;
     uint64_t pg, client, floor;
+    bool has_bits;                           /* false: the bitmaps are empty, as they usually are */
     uint64_t nothings[WIRE_OSD_WINDOW / 64]; /* it had nothing to do */
     uint64_t refusals[WIRE_OSD_WINDOW / 64]; /* it found no space */
     uint64_t losses[WIRE_OSD_WINDOW / 64];   /* it needed a block that is lost */

@@ -225,13 +225,28 @@ uint32_t osd_incarnation_of(const struct osd *o, uint32_t osd); /* by the map; 0
 bool osd_is_up(const struct osd *o, uint32_t osd);
 /* The OSD is left out of its PGs because it is slow. */
 bool osd_is_left_out(const struct osd *o, uint32_t osd);
-struct osd_peer *osd_peer(struct osd *o, uint32_t id); /* valid until the next call */
-/* The OSD has taken so long to make a write durable. */
-void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns);
 struct osd_pg *osd_pg_find(struct osd *o, uint64_t id);
 struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* creates it if it is new */
 /* The image or layer was deleted: its objects are being purged, and nobody will ask for them again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
+
+/* ---- Peers ---- */
+
+void osd_peers_grow(struct osd *o, uint32_t id);
+
+/* The result is valid until the next call. */
+static inline struct osd_peer *osd_peer(struct osd *o, uint32_t id)
+{
+    if (id >= o->peers_count)
+        osd_peers_grow(o, id);
+    return &o->peers[id];
+}
+
+/* The OSD has taken so long to make a write durable. */
+static inline void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns)
+{
+    slow_note(&osd_peer(o, osd)->slow, ns);
+}
 
 /* ---- Time ---- */
 

@@ -129,25 +129,29 @@ struct osd_pg *osd_pg_find(struct osd *o, uint64_t id)
     return l != NULL ? container_of(l, struct osd_pg, by_id) : NULL;
 }
 
-static struct osd_floor *osd_floor_of(struct osd *o, uint64_t pg, uint64_t client)
+/* Once for each client and PG. */
+static struct osd_floor *floor_create(struct osd *o, uint64_t pg, uint64_t client, uint64_t key)
 {
-    uint64_t key = mix64(pg) ^ client;
-    struct osd_floor *f = NULL;
+    struct osd_floor *f = mem_zalloc(sizeof(*f));
+
+    f->pg = pg;
+    f->client = client;
+    list_init(&f->link);
+    list_push(&o->floors_list, &f->link);
+    hash_insert(&o->floors, &f->by_key, key);
+    return f;
+}
+
+static inline struct osd_floor *osd_floor_of(struct osd *o, uint64_t pg, uint64_t client)
+{
+    const uint64_t key = mix64(pg) ^ client;
 
     for (struct hash_link *l = hash_find(&o->floors, key); l != NULL; l = hash_next(l)) {
-        struct osd_floor *candidate = container_of(l, struct osd_floor, by_key);
-        if (candidate->pg == pg && candidate->client == client)
-            f = candidate;
+        struct osd_floor *f = container_of(l, struct osd_floor, by_key);
+        if (f->pg == pg && f->client == client)
+            return f;
     }
-    if (f == NULL) { /* once for each client and PG */
-        f = mem_zalloc(sizeof(*f));
-        f->pg = pg;
-        f->client = client;
-        list_init(&f->link);
-        list_push(&o->floors_list, &f->link);
-        hash_insert(&o->floors, &f->by_key, key);
-    }
-    return f;
+    return floor_create(o, pg, client, key);
 }
 
 /* What lies below the new floor may not be taken for later ones that have the same bits. */
@@ -157,6 +161,7 @@ static void floor_forget_bits(struct osd_floor *f, uint64_t floor)
         memset(f->nothings, 0, sizeof(f->nothings));
         memset(f->refusals, 0, sizeof(f->refusals));
         memset(f->losses, 0, sizeof(f->losses));
+        f->has_bits = false;
         return;
     }
     for (uint64_t seq = f->floor, next; seq < floor; seq = next) {
@@ -174,15 +179,16 @@ uint64_t osd_floor(struct osd *o, uint64_t pg, uint64_t client, uint64_t floor)
 
     if (floor <= f->floor)
         return f->floor;
-    if (RULE(end_of_nothings))
+    if (f->has_bits && RULE(end_of_nothings))
         floor_forget_bits(f, floor);
     f->floor = floor;
     store_dedup_floor(o->store, pg, client, floor);
     return floor;
 }
 
-static void window_set(uint64_t *bits, uint64_t seq)
+static void window_set(struct osd_floor *f, uint64_t *bits, uint64_t seq)
 {
+    f->has_bits = true;
     bits[seq % WIRE_OSD_WINDOW / 64] |= 1ull << (seq % 64);
 }
 
@@ -193,7 +199,9 @@ static bool window_has(const uint64_t *bits, uint64_t seq)
 
 void osd_note_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
 {
-    window_set(osd_floor_of(o, pg, client)->nothings, seq);
+    struct osd_floor *f = osd_floor_of(o, pg, client);
+
+    window_set(f, f->nothings, seq);
 }
 
 bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
@@ -207,7 +215,7 @@ void osd_note_refusal(struct osd *o, uint64_t pg, const struct wire_osd_io *io, 
 
     o->has_refused = true;
     if (io->seq >= f->floor) /* else its bit is a later one's by now */
-        window_set(error == -ENOSPC ? f->refusals : f->losses, io->seq);
+        window_set(f, error == -ENOSPC ? f->refusals : f->losses, io->seq);
 }
 
 int osd_refusal_of(struct osd *o, uint64_t pg, const struct wire_osd_io *io)
@@ -710,15 +718,13 @@ void osd_handle(void *osd, struct rpc_request *req)
 
 /* ---- Peers ---- */
 
-struct osd_peer *osd_peer(struct osd *o, uint32_t id)
+void osd_peers_grow(struct osd *o, uint32_t id)
 {
-    if (id >= o->peers_count) {
-        uint32_t count = id + 16;
-        o->peers = mem_realloc(o->peers, count * sizeof(*o->peers));
-        memset(o->peers + o->peers_count, 0, (count - o->peers_count) * sizeof(*o->peers));
-        o->peers_count = count;
-    }
-    return &o->peers[id];
+    const uint32_t count = id + 16;
+
+    o->peers = mem_realloc(o->peers, count * sizeof(*o->peers));
+    memset(o->peers + o->peers_count, 0, (count - o->peers_count) * sizeof(*o->peers));
+    o->peers_count = count;
 }
 
 /* The answer is by one map: the address, and the incarnation that was registered there. */
@@ -755,11 +761,6 @@ void osd_peer_lost(void *osd, net_endpoint e, uint32_t incarnation, int why)
         incarnation = o->peers[id].incarnation;
     if (why == -ETIMEDOUT || (why == -ECONNREFUSED && incarnation != 0))
         o->config.meta->report(o->config.meta, id, incarnation, why == -ECONNREFUSED);
-}
-
-void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns)
-{
-    slow_note(&osd_peer(o, osd)->slow, ns);
 }
 
 bool osd_is_left_out(const struct osd *o, uint32_t osd)
