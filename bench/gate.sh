@@ -45,6 +45,8 @@ done
 [ $# != 0 ] || nine=(write-4k-32 read-4k-32)
 {
     [[ $# != 0 && ${#plain[@]} = 0 ]] || measure "" "${plain[@]}"
+    # Callgrind counts each byte of "rep movsb", with which glibc would copy the data of a batch.
+    export GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=0x1000000
     [ ${#nine[@]} = 0 ] || measure 9x- --osds 3 --pgs 64 --objects 256 "${nine[@]}"
 } >"$dir/now"
 [ -s "$dir/now" ] || { echo "nothing was measured" >&2; exit 1; }
