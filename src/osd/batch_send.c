@@ -65,8 +65,21 @@ static uint32_t batch_ended(const struct osd_batch *b, const struct wire_results
     return ended;
 }
 
+/* After a round trip the legs and their writes have left the CPU's cache. This way, their misses overlap. */
+static inline __attribute__((always_inline)) void batch_prefetch(const struct osd_batch *b)
+{
+    for (uint32_t left = b->present; left != 0; left &= left - 1) {
+        const struct osd_leg *leg = b->legs[__builtin_ctz(left)];
+        __builtin_prefetch(&leg->call.status);
+        __builtin_prefetch(leg->write);
+        __builtin_prefetch(&leg->write->state);
+        __builtin_prefetch(&leg->write->awaited);
+    }
+}
+
 static void batch_take(struct osd_batch *b, const struct wire_results *results, uint32_t ended)
 {
+    batch_prefetch(b);
     if (results->has_report)
         osd_disk_report_take(b->osd, b->member, results->report);
     for (uint32_t left = b->present & ended; left != 0; left &= left - 1) {
