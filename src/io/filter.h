@@ -23,6 +23,7 @@ struct loop_filter {
     void (*close)(struct loop_filter *f); /* also on a dead loop */
     int (*gate)(void *arg);               /* may be NULL */
     void *gate_arg;
+    struct loop *loop; /* the file's, which may change while it is idle (io/aside.h) */
 };
 
 /* The result owns both, and must be closed even if the loop is dead. */

@@ -78,7 +78,7 @@ int64_t loop_work_ns(struct loop *l)
 
 int loop_child_start(struct loop *parent, const char *name, struct loop **out)
 {
-    return parent->dead ? -ECANCELED : parent->backend->child_start(parent, name, out);
+    return parent->dead ? -ECANCELED : parent->backend->child_start(parent, name, false, out);
 }
 
 #define OF(member) METRIC_OF(struct loop_usage, member)
@@ -310,6 +310,7 @@ struct loop_file *loop_file_stack(struct loop_file *raw, struct loop_filter *fil
     struct loop_file *f = mem_zalloc(sizeof(*f));
 
     check(raw->filter == NULL);
+    filter->loop = raw->loop;
     *f = (struct loop_file){.loop = raw->loop, .filter = filter, .raw = raw};
     return f;
 }

@@ -29,10 +29,14 @@ struct loop_backend {
     uint64_t (*cpu_ns)(struct loop *l); /* of the calling thread; NULL: it has no such clock */
     void (*random)(struct loop *l, void *buf, size_t len);
     void (*post)(struct loop *to, struct loop_msg *msg);
-    int (*child_start)(struct loop *parent, const char *name, struct loop **out);
+    /* `is_alike`: with the parent's back end, and not with the best one. */
+    int (*child_start)(struct loop *parent, const char *name, bool is_alike, struct loop **out);
+    void (*child_end)(struct loop *parent, struct loop *child); /* which is idle; frees it */
 
     int (*file_open)(struct loop *l, const char *path, unsigned flags, struct loop_file **out);
     void (*file_close)(struct loop_file *f);
+    void (*file_bring)(struct loop *to, struct loop_file *f); /* from an idle child */
+    bool (*has_file_ops)(struct loop *l);                     /* whose done() is still to come */
     uint64_t (*file_size)(const struct loop_file *f);
     void (*file_info)(const struct loop_file *f, struct loop_file_info *out);
     int (*file_resize)(struct loop_file *f, uint64_t size, bool reserve);

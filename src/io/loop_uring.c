@@ -1,6 +1,7 @@
 #include "io/uring.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdlib.h>
 
@@ -26,6 +27,9 @@
  * returned, any thread may have to halt the ring; so run() leaves no file I/O in the kernel.
  */
 enum { REAP_BATCH = 64, FILE_GROUP = 8, TURNS_ALONE = 4 };
+
+/* No drive is faster with a deeper queue. It also bounds the kernel threads that a hung one takes. */
+enum { FILE_SHARE_MAX = 256 };
 
 /* user_data of entries that belong to no op */
 enum { ENTRY_IGNORED = 0, ENTRY_WAKE = 1 };
@@ -55,6 +59,7 @@ static void op_submit(struct uring_loop *l, struct loop_op *op)
     if (is_file) {
         uring_file_prepare(l, sqe, s);
         l->file_ops_inflight++;
+        s->file->ops_busy++;
     } else {
         uring_net_prepare(sqe, &l->msgs[sqe - l->ring.sq.sqes], s);
     }
@@ -72,23 +77,29 @@ static bool ring_has_room(struct uring_loop *l)
 
 void uring_start(struct uring_loop *l, struct loop_op *op)
 {
-    bool is_file = uring_kind_is_file(uring_state(op)->kind);
-    struct list *waiting = is_file ? &l->waiting_file : &l->waiting_net;
+    struct uring_state *s = uring_state(op);
 
-    if (uring_is_in_memory(uring_state(op)))
+    if (!uring_kind_is_file(s->kind)) {
+        if (list_empty(&l->waiting_net) && ring_has_room(l))
+            op_submit(l, op);
+        else
+            list_push(&l->waiting_net, &op->link);
+    } else if (uring_is_in_memory(s)) {
         list_push(&l->in_memory, &op->link);
-    else if (!list_empty(waiting) || !ring_has_room(l) ||
-             (is_file && l->file_ops_inflight >= l->file_ops_max))
-        list_push(waiting, &op->link);
-    else
+    } else if (list_empty(&s->file->waiting) && os_file_has_room(&l->os, s->file) &&
+               ring_has_room(l)) {
         op_submit(l, op);
+    } else {
+        os_file_queue(&l->os, s->file, op, false);
+    }
 }
 
 void uring_resume(struct uring_loop *l, struct loop_op *op)
 {
-    bool is_file = uring_kind_is_file(uring_state(op)->kind);
-
-    list_push_front(is_file ? &l->waiting_file : &l->waiting_net, &op->link);
+    if (uring_kind_is_file(uring_state(op)->kind))
+        os_file_queue(&l->os, uring_state(op)->file, op, true);
+    else
+        list_push_front(&l->waiting_net, &op->link);
 }
 
 /* For the few entries of the loop itself, which cannot wait in a list. Runs on the loop's
@@ -100,26 +111,29 @@ static struct io_uring_sqe *entry_get(struct uring_loop *l)
     return io_uring_get_sqe(&l->ring);
 }
 
-/* Gives the free entries to waiting ops, in order. A full queue is handed over at once. */
-static void ops_submit_waiting(struct uring_loop *l, struct list *waiting)
+/* A full queue is handed over at once. */
+static bool ring_make_room(struct uring_loop *l)
 {
-    while (!list_empty(waiting)) {
-        struct loop_op *op = container_of(waiting->next, struct loop_op, link);
-        struct uring_state *s = uring_state(op);
+    if (!ring_has_room(l))
+        ring_submit(l);
+    return ring_has_room(l);
+}
 
-        if (uring_kind_is_file(s->kind) && l->file_ops_inflight >= l->file_ops_max)
-            return;
-        if (!ring_has_room(l)) {
-            ring_submit(l);
-            if (!ring_has_room(l))
-                return;
-        }
-        list_remove(&op->link);
-        if (!uring_kind_is_file(s->kind) && uring_net_is_closing(s))
+/* Gives the free entries to waiting ops, in order. */
+static void ops_submit_waiting(struct uring_loop *l)
+{
+    struct loop_op *op;
+
+    while (!list_empty(&l->waiting_net) && ring_make_room(l)) {
+        op = container_of(list_pop(&l->waiting_net), struct loop_op, link);
+        if (uring_net_is_closing(uring_state(op)))
             uring_net_complete(l, op, -ECANCELED);
         else
             op_submit(l, op);
     }
+    while (!list_empty(&l->os.files_waiting) && ring_make_room(l) &&
+           (op = os_files_dequeue(&l->os)) != NULL)
+        op_submit(l, op);
 }
 
 static void op_complete(struct uring_loop *l, struct loop_op *op, int res)
@@ -127,6 +141,7 @@ static void op_complete(struct uring_loop *l, struct loop_op *op, int res)
     list_remove(&op->link);
     if (uring_kind_is_file(uring_state(op)->kind)) {
         l->file_ops_inflight--;
+        uring_state(op)->file->ops_busy--;
         uring_file_complete(l, op, res);
     } else {
         uring_net_complete(l, op, res);
@@ -291,8 +306,7 @@ static bool turn_may_sleep(struct uring_loop *l)
 static void loop_turn(struct uring_loop *l)
 {
     os_turn(&l->os);
-    ops_submit_waiting(l, &l->waiting_net);
-    ops_submit_waiting(l, &l->waiting_file);
+    ops_submit_waiting(l);
     ops_run_in_memory(l);
     loop_lookouts_look(&l->os.base);
     if (turn_needs_no_call(l))
@@ -320,6 +334,18 @@ static void files_drain(struct uring_loop *l)
     }
 }
 
+/*
+ * Flushes, and transfers that cannot start at once, block a thread of the kernel each. By default a
+ * ring has four for each CPU, which one hung disk would use up. The files' shares are limit enough.
+ * Linux before 5.15 refuses this.
+ */
+static void ring_lift_thread_limit(struct uring_loop *l)
+{
+    unsigned limits[2] = {INT_MAX, 0}; /* for files; for sockets, unchanged */
+
+    (void)io_uring_register_iowq_max_workers(&l->ring, limits);
+}
+
 static void uring_run(struct loop *base)
 {
     struct uring_loop *l = uring_loop(base);
@@ -329,6 +355,8 @@ static void uring_run(struct loop *base)
               0);
         l->must_enable = false;
     }
+    if (!l->has_run)
+        ring_lift_thread_limit(l);
     l->thread = pthread_self();
     l->has_run = true;
     bool is_registered = io_uring_register_ring_fd(&l->ring) == 1; /* saves a look-up per call */
@@ -503,7 +531,7 @@ static int ring_create(struct uring_loop *l, uint32_t entries)
         return -ENOSYS;
     }
     ring_probe(l);
-    l->file_ops_max = entries;
+    l->os.file_share = entries < FILE_SHARE_MAX ? entries : FILE_SHARE_MAX;
     l->msgs = mem_zalloc(params.sq_entries * sizeof(struct msghdr));
     return 0;
 }
@@ -524,7 +552,6 @@ int loop_uring_create(struct loop **out, uint32_t entries)
         return err;
     }
 
-    list_init(&l->waiting_file);
     list_init(&l->waiting_net);
     list_init(&l->inflight);
     list_init(&l->in_memory);

@@ -117,7 +117,7 @@ static void luv_destroy(struct loop *base)
     struct luv_loop *l = luv_loop(base);
 
     os_loop_deinit(&l->os);
-    free(l->works);
+    luv_works_free(l);
     free(l);
 }
 

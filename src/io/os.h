@@ -37,6 +37,9 @@ struct os_loop {
     struct list finished; /* struct loop_op: the result is known; done() runs in os_deliver() */
     uint32_t finished_count;
 
+    struct list files_waiting; /* struct os_file: those with ops in `waiting` */
+    uint32_t file_share;       /* the most ops of one file in the kernel, or in libuv's pool */
+
     struct list files; /* struct os_file, and so on: for the end */
     struct list listeners;
     struct list conns;
@@ -57,14 +60,16 @@ struct os_file {
     int disk_fd; /* of a partition that is locked: of its disk, which has the lock; else -1 */
     bool is_device;
     bool is_direct;
-    bool is_memory;          /* its file system has no device: no transfer waits for one */
+    bool is_memory; /* its file system has no device: no transfer waits for one */
+    bool is_fuse;
     bool has_no_discard_cmd; /* a device to which the ring's command for it means nothing */
     dev_t device;            /* its number */
     uint64_t size;           /* of a device */
+    bool closes_aside;
     uint32_t ops_count;
-    /* Over libuv: its ops in the pool, and the struct loop_op that wait, in order of start. */
-    uint32_t works_busy;
-    struct list waiting;
+    uint32_t ops_busy;        /* of them, in the kernel or in libuv's pool */
+    struct list waiting;      /* struct loop_op, in order of start */
+    struct list waiting_link; /* in os_loop.files_waiting */
 };
 
 struct os_listener {
@@ -150,7 +155,8 @@ void os_finish(struct os_loop *l, struct loop_op *op, int64_t result);
 
 /* The table's, as they stand. */
 void os_stop(struct loop *l);
-int os_child_start(struct loop *parent, const char *name, struct loop **out);
+int os_child_start(struct loop *parent, const char *name, bool is_alike, struct loop **out);
+void os_child_end(struct loop *parent, struct loop *child);
 void os_post(struct loop *to, struct loop_msg *msg);
 void os_woken(struct loop *l);
 uint64_t os_now(struct loop *l);
@@ -192,9 +198,22 @@ int64_t os_file_read(const struct os_file *f, struct os_iov *v, uint64_t offset)
 int64_t os_file_write(const struct os_file *f, struct os_iov *v, uint64_t offset, bool is_durable);
 int os_file_discard(const struct os_file *f, uint64_t offset, uint64_t len);
 
+/* Each file has its own queue and its own share, so one that hangs holds up no other (L3). */
+static inline bool os_file_has_room(const struct os_loop *l, const struct os_file *f)
+{
+    return f->ops_busy < l->file_share;
+}
+
+/* The op waits behind the file's others; one that is resumed, before them. */
+void os_file_queue(struct os_loop *l, struct os_file *f, struct loop_op *op, bool is_resumed);
+/* The next waiting op whose file has room, or NULL. Files take turns. */
+struct loop_op *os_files_dequeue(struct os_loop *l);
+
 int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_file **out);
 void os_file_close(struct loop_file *f);
 void os_file_end(struct os_file *f); /* closed, but still there for its owner */
+void os_file_bring(struct loop *to, struct loop_file *f);
+bool os_has_file_ops(struct loop *l);
 uint64_t os_file_size(const struct loop_file *f);
 void os_file_info(const struct loop_file *f, struct loop_file_info *out);
 int os_file_resize(struct loop_file *f, uint64_t size, bool reserve);
@@ -281,6 +300,7 @@ void os_ident_tcp(struct ident_lookup *q, struct loop *l, const struct loop_addr
     .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local,   \
     .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls,                    \
     .conn_unacknowledged = os_conn_unacknowledged, .child_start = os_child_start,                  \
-    .ident_unix = os_ident_unix, .ident_tcp = os_ident_tcp
+    .ident_unix = os_ident_unix, .ident_tcp = os_ident_tcp, .child_end = os_child_end,             \
+    .file_bring = os_file_bring, .has_file_ops = os_has_file_ops
 
 #endif /* IO_OS_H */

@@ -21,6 +21,7 @@ enum { CHILD_ENTRIES = 128 };
 struct os_child {
     struct os_end end;
     pthread_t thread;
+    enum loop_kind kind;
     sem_t created; /* the child's thread has set the next two members */
     struct loop *loop;
     int error;
@@ -29,7 +30,7 @@ struct os_child {
 static void *child_main(void *arg)
 {
     struct os_child *c = arg;
-    const int error = loop_create(&c->loop, LOOP_AUTO, CHILD_ENTRIES);
+    const int error = loop_create(&c->loop, c->kind, CHILD_ENTRIES);
 
     c->error = error;
     sem_post(&c->created);
@@ -88,11 +89,14 @@ static void child_free(struct os_end *e)
     free(c);
 }
 
-int os_child_start(struct loop *parent, const char *name, struct loop **out)
+int os_child_start(struct loop *parent, const char *name, bool is_alike, struct loop **out)
 {
     struct os_child *c = mem_zalloc(sizeof(*c));
 
     c->end = (struct os_end){.end = child_end, .free = child_free};
+    c->kind = LOOP_AUTO;
+    if (is_alike)
+        check(loop_kind_parse(parent->backend->name, &c->kind));
     list_init(&c->end.link);
     sem_init(&c->created, 0, 0);
     const int error = child_start(c);
@@ -105,4 +109,17 @@ int os_child_start(struct loop *parent, const char *name, struct loop **out)
     list_push(&os_loop(parent)->ends, &c->end.link);
     *out = c->loop;
     return 0;
+}
+
+void os_child_end(struct loop *parent, struct loop *child)
+{
+    list_for_each (pos, &os_loop(parent)->ends) {
+        struct os_end *e = container_of(pos, struct os_end, link);
+        if (e->end != child_end || container_of(e, struct os_child, end)->loop != child)
+            continue;
+        child_end(e);
+        child_free(e);
+        return;
+    }
+    never("the loop is no child of this one");
 }

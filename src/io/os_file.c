@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "base/pool.h"
+#include "io/aside.h"
 #include "io/disk_error.h"
 #include "io/wait.h"
 
@@ -29,7 +30,7 @@ static int name_error(void)
 
 /* ---- Opening ---- */
 
-enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20 };
+enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20, CLOSE_WAIT_MS = 2000 };
 
 /*
  * O_NONBLOCK: a FIFO in place of a file must not hang the caller. O_EXCL on a device: refuse it
@@ -53,12 +54,14 @@ static int open_flags(const char *path, unsigned flags)
     return oflags;
 }
 
-static bool file_is_memory(const struct os_file *f)
+static void file_note_system(struct os_file *f)
 {
     struct statfs fs;
 
-    return !f->is_device && fstatfs(f->fd, &fs) == 0 &&
-           (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC);
+    if (f->is_device || fstatfs(f->fd, &fs) != 0)
+        return;
+    f->is_memory = fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC;
+    f->is_fuse = fs.f_type == FUSE_SUPER_MAGIC;
 }
 
 /*
@@ -123,7 +126,7 @@ static int file_setup(struct os_file *f, unsigned flags)
     f->device = st.st_rdev;
     if (f->is_device && ioctl(f->fd, BLKGETSIZE64, &f->size) != 0)
         return -errno;
-    f->is_memory = file_is_memory(f);
+    file_note_system(f);
     int err = flags & LOOP_FILE_LOCK ? file_lock(f, flags) : 0;
     if (err != 0)
         return err;
@@ -136,7 +139,7 @@ static int file_setup(struct os_file *f, unsigned flags)
     return 0;
 }
 
-int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_file **out)
+static int file_open(struct loop *l, const char *path, unsigned flags, struct loop_file **out)
 {
     int fd = open(path, open_flags(path, flags), 0600);
     if (fd < 0)
@@ -154,9 +157,34 @@ int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_f
         return err;
     }
     list_init(&f->waiting);
+    list_init(&f->waiting_link);
     list_push(&os_loop(l)->files, &f->link);
     *out = &f->base;
     return 0;
+}
+
+static atomic_uint closing_count; /* files of this process that other threads are closing */
+
+/* Whoever has the lock may be this process, in a close() that has not returned. */
+int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_file **out)
+{
+    const struct poller poller = poller_start(LOCK_TRY_MS, CLOSE_WAIT_MS);
+
+    for (;;) {
+        const bool is_closing = atomic_load(&closing_count) > 0;
+        const int result = file_open(l, path, flags, out);
+        if ((result != -EBUSY && result != -EWOULDBLOCK) || !is_closing || !poller_wait(&poller))
+            return result;
+    }
+}
+
+/* close() waits for the server of a network file system, and the last one of a device for that device. */
+static void *file_close_aside(void *file)
+{
+    os_file_end(file);
+    free(file);
+    atomic_fetch_sub(&closing_count, 1);
+    return NULL;
 }
 
 void os_file_close(struct loop_file *base)
@@ -164,24 +192,50 @@ void os_file_close(struct loop_file *base)
     struct os_file *f = os_file(base);
 
     check(f->ops_count == 0);
-    os_file_end(f);
     list_remove(&f->link);
+    if (f->closes_aside) {
+        atomic_fetch_add(&closing_count, 1);
+        aside_dispose(base->loop, file_close_aside, f);
+        return;
+    }
+    os_file_end(f);
     free(f);
 }
 
+void os_file_bring(struct loop *to, struct loop_file *base)
+{
+    struct os_file *f = os_file(base);
+
+    check(f->ops_count == 0);
+    list_remove(&f->link);
+    list_push(&os_loop(to)->files, &f->link);
+    f->closes_aside = true;
+}
+
+bool os_has_file_ops(struct loop *l)
+{
+    list_for_each (pos, &os_loop(l)->files) {
+        if (container_of(pos, struct os_file, link)->ops_count > 0)
+            return true;
+    }
+    return os_loop(l)->finished_count > 0;
+}
+
+/* This does not wait for the server of a network file system, which may hang. */
 uint64_t os_file_size(const struct loop_file *base)
 {
     const struct os_file *f = (const struct os_file *)base;
-    struct stat st;
+    struct statx sx;
     uint64_t size;
 
     /* A device may grow while it is open. One that was unplugged reports 0. */
     if (f->is_device && ioctl(f->fd, BLKGETSIZE64, &size) == 0 && size > f->size)
         return size;
     /* If a file system has gone away, such as a server's, the file keeps its last known size. */
-    if (f->is_device || f->fd < 0 || fstat(f->fd, &st) != 0)
+    if (f->is_device || f->fd < 0 ||
+        statx(f->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &sx) != 0)
         return f->size;
-    return (uint64_t)st.st_size;
+    return sx.stx_size;
 }
 
 void os_file_info(const struct loop_file *base, struct loop_file_info *out)
@@ -283,6 +337,33 @@ int os_file_resize(struct loop_file *base, uint64_t size, bool reserve)
         return name_error();
     f->size = size;
     return 0;
+}
+
+/* ---- Queues ---- */
+
+void os_file_queue(struct os_loop *l, struct os_file *f, struct loop_op *op, bool is_resumed)
+{
+    if (list_empty(&f->waiting))
+        list_push(&l->files_waiting, &f->waiting_link);
+    if (is_resumed)
+        list_push_front(&f->waiting, &op->link);
+    else
+        list_push(&f->waiting, &op->link);
+}
+
+struct loop_op *os_files_dequeue(struct os_loop *l)
+{
+    list_for_each (pos, &l->files_waiting) {
+        struct os_file *f = container_of(pos, struct os_file, waiting_link);
+        if (!os_file_has_room(l, f))
+            continue;
+        struct loop_op *op = container_of(list_pop(&f->waiting), struct loop_op, link);
+        list_remove(&f->waiting_link);
+        if (!list_empty(&f->waiting))
+            list_push(&l->files_waiting, &f->waiting_link);
+        return op;
+    }
+    return NULL;
 }
 
 /* ---- Transfers ---- */

@@ -214,6 +214,7 @@ int os_loop_init(struct os_loop *l, const struct loop_backend *backend)
         return -errno;
     loop_base_init(&l->base, backend);
     list_init(&l->finished);
+    list_init(&l->files_waiting);
     list_init(&l->files);
     list_init(&l->listeners);
     list_init(&l->conns);

@@ -12,7 +12,7 @@
  *                  ^            |
  *                  +---short----+
  *
- *   WAITING   no entry of the submission queue is free (or `entries` file ops are in the kernel)
+ *   WAITING   no entry of the submission queue is free (or its file has its share in the kernel)
  *   INFLIGHT  an entry names the op; the turn's system call hands it to the kernel
  *   FINISHED  the result is known; done() runs when the turn delivers
  *
@@ -54,14 +54,12 @@ struct uring_loop {
     pthread_t thread;     /* of the last run */
     uint64_t wake_value;  /* what the ring reads from wake_fd */
 
-    uint32_t file_ops_max;
     uint32_t file_ops_inflight;
     bool has_buffers;     /* the ring has its table */
     uint32_t regions_end; /* places from here on are empty */
     struct uring_region regions[LOOP_BUFFERS_MAX];
 
-    struct list waiting_file; /* struct loop_op, in order of start */
-    struct list waiting_net;
+    struct list waiting_net; /* struct loop_op, in order of start; each file has its own */
     struct list inflight;
     struct list in_memory; /* on files that have no device: the loop does them itself */
 };

@@ -118,6 +118,9 @@ void uring_file_prepare(struct uring_loop *l, struct io_uring_sqe *sqe, struct u
         io_uring_prep_writev(sqe, s->fd, iov, (unsigned)count, offset);
     if (s->kind == URING_WRITE_DURABLE)
         sqe->rw_flags = RWF_DSYNC;
+    /* The kernel first tries a transfer in our thread, and FUSE would wait there for its server. */
+    if (s->file->is_fuse)
+        sqe->flags |= IOSQE_ASYNC;
 }
 
 static void file_finish(struct uring_loop *l, struct loop_op *op, int64_t result)

@@ -9,9 +9,8 @@
 /*
  * A thread does one whole op by blocking calls.
  *
- * Each loop has threads of its own, so a disk that hangs blocks no other loop. A file may use
- * FILE_THREADS of them, and its loop a quarter more: a log device does not wait behind the queue of
- * its rotating disk.
+ * Each loop has threads of its own, and each of its files may use FILE_THREADS of them. So a disk that
+ * hangs holds up no other, and a log device does not wait behind the queue of its rotating disk.
  */
 enum { FILE_THREADS = 16 };
 enum { POOL_SIZE_MAX = 1024, POOL_SIZE_PER_FILE_THREAD = 4 };
@@ -58,18 +57,17 @@ static void work_run(struct threads_job *job)
 
 void luv_works_init(struct luv_loop *l, uint32_t entries)
 {
-    const uint32_t share = file_threads(), most = share + (share + 3) / 4;
-    const uint32_t count = entries < most ? entries : most;
+    const uint32_t share = file_threads();
 
-    l->file_share = share;
-    threads_init(&l->threads, count, "file-io");
+    l->os.file_share = entries < share ? entries : share;
+    threads_init(&l->threads, UINT32_MAX, "file-io"); /* the files' shares are the limit */
     list_init(&l->works_free);
-    l->works = mem_zalloc(count * sizeof(*l->works));
-    for (uint32_t i = 0; i < count; i++) {
-        l->works[i] = (struct luv_work){.job.run = work_run, .loop = l};
-        list_init(&l->works[i].link);
-        list_push(&l->works_free, &l->works[i].link);
-    }
+}
+
+void luv_works_free(struct luv_loop *l)
+{
+    while (!list_empty(&l->works_free))
+        free(container_of(list_pop(&l->works_free), struct luv_work, link));
 }
 
 void luv_works_reap(struct luv_loop *l)
@@ -83,7 +81,7 @@ void luv_works_reap(struct luv_loop *l)
     }
     for (struct luv_work *w = oldest; w != NULL; w = w->next_done) {
         struct os_file *f = luv_state(w->op)->file;
-        f->works_busy--;
+        f->ops_busy--;
         f->ops_count--;
         l->works_busy--;
         os_finish(&l->os, w->op, w->result);
@@ -97,28 +95,23 @@ void luv_works_drain(struct luv_loop *l)
         uv_run(&l->uv, UV_RUN_ONCE);
 }
 
-/* Of those with an op that waits, the one with the fewest in the pool. NULL: none may have more. */
-static struct os_file *file_next(struct luv_loop *l)
+static struct luv_work *work_get(struct luv_loop *l)
 {
-    struct os_file *next = NULL;
+    if (!list_empty(&l->works_free))
+        return container_of(list_pop(&l->works_free), struct luv_work, link);
 
-    list_for_each (pos, &l->os.files) {
-        struct os_file *f = container_of(pos, struct os_file, link);
-        if (!list_empty(&f->waiting) &&
-            f->works_busy < (next != NULL ? next->works_busy : l->file_share))
-            next = f;
-    }
-    return next;
+    struct luv_work *w = mem_zalloc(sizeof(*w));
+    *w = (struct luv_work){.job.run = work_run, .loop = l};
+    list_init(&w->link);
+    return w;
 }
 
 void luv_works_submit(struct luv_loop *l)
 {
-    struct os_file *f;
-
-    while (!list_empty(&l->works_free) && (f = file_next(l)) != NULL) {
-        struct luv_work *w = container_of(list_pop(&l->works_free), struct luv_work, link);
-        w->op = container_of(list_pop(&f->waiting), struct loop_op, link);
-        f->works_busy++;
+    for (struct loop_op *op; (op = os_files_dequeue(&l->os)) != NULL;) {
+        struct luv_work *w = work_get(l);
+        w->op = op;
+        luv_state(op)->file->ops_busy++;
         l->works_busy++;
         if (threads_submit(&l->threads, &w->job) < 0)
             work_run(&w->job); /* blocking the loop is better than failing a healthy disk */
@@ -134,7 +127,7 @@ static void file_start(struct loop *base, struct loop_op *op, struct loop_file *
     s->kind = kind;
     s->file = os_file(f);
     s->file->ops_count++;
-    list_push(&s->file->waiting, &op->link);
+    os_file_queue(&l->os, s->file, op, false);
     luv_works_submit(l);
 }
 

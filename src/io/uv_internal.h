@@ -12,7 +12,7 @@
  *     socket: start --> POLLED -------------> finished --> done()
  *                  `-- a send that goes at once --^
  *
- *   WAITING  this loop has as many ops in the pool as it may have
+ *   WAITING  its file has its share of ops in the pool
  *   POOL     a thread of the pool does the whole op
  *   POLLED   the connection or listener names the op; nothing of it is in the kernel, so it can be
  *            ended at any time
@@ -44,12 +44,10 @@ struct luv_loop {
     int timer_fd;
     uint64_t timer_at; /* what timer_fd is set to; UINT64_MAX: nothing */
 
-    struct luv_work *works;
     struct list works_free;
     _Atomic(struct luv_work *) works_done; /* pushed by the threads; the newest first */
     struct threads threads;
     uint32_t works_busy;
-    uint32_t file_share; /* of the works */
     struct list watches; /* on descriptors of the caller */
 };
 
@@ -113,6 +111,7 @@ static inline struct luv_state *luv_state(struct loop_op *op)
 }
 
 void luv_works_init(struct luv_loop *l, uint32_t entries);
+void luv_works_free(struct luv_loop *l); /* after luv_works_drain() */
 
 /* Clears wake_fd, and takes the results of the pool's threads. It never blocks. */
 void luv_wake_take(struct luv_loop *l);

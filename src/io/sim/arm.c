@@ -50,7 +50,7 @@ static uint64_t arm_arrival(const struct sim_arm *a, const struct sim_op *o, uin
 static void arm_start_next(struct sim_host *h)
 {
     struct sim_arm *a = &h->disk.arm;
-    const uint64_t unstuck = h->sim->now + sim_disk_stuck_ns(h);
+    const uint64_t unstuck = h->sim->now + sim_disk_stuck_ns(h, NULL);
     const uint64_t now = unstuck > a->stuck_until ? unstuck : a->stuck_until;
     struct sim_op *best = NULL;
     uint64_t first = UINT64_MAX;

@@ -148,7 +148,7 @@ int sim_file_open(struct loop *l, const char *path, unsigned flags, struct loop_
         r = file_find(sl->host, f->path, flags, &n);
     if (r == 0)
         r = file_lock(f, n);
-    sim_disk_block(l);
+    sim_disk_block(l, f->path);
     if (r != 0) {
         free(f);
         return r;
@@ -190,6 +190,16 @@ void sim_file_close(struct loop_file *f)
     file_free(sf);
 }
 
+void sim_file_bring(struct loop *to, struct loop_file *f)
+{
+    struct sim_file *sf = file_of(f);
+
+    check(sf->ops_count == 0);
+    sf->loop = sim_loop_of(to);
+    list_remove(&sf->in_loop);
+    list_push(&sf->loop->files, &sf->in_loop);
+}
+
 /* The process is gone: the handles stay as empty shells until the loop is destroyed. */
 void sim_files_release(struct sim_loop *l)
 {
@@ -229,7 +239,7 @@ int sim_file_resize(struct loop_file *f, uint64_t size, bool reserve)
     struct sim_host *h = sf->loop->host;
 
     check(sf->flags & LOOP_FILE_WRITE);
-    sim_disk_block(&sf->loop->base);
+    sim_disk_block(&sf->loop->base, sf->path);
     int fault = sim_name_fault(h, sf->path);
     return fault != 0 ? fault : sim_inode_resize(h, sf->inode, size, reserve);
 }
@@ -461,7 +471,7 @@ static struct sim_op *op_start(struct loop *l, struct loop_op *op, struct loop_f
     o->fault = sim_disk_fault(sf->loop->host, sf->path, fault, offset);
     o->event.fire = op_fire;
     sim_at(o->loop->sim, &o->event,
-           o->loop->sim->now + sim_disk_stuck_ns(sf->loop->host) +
+           o->loop->sim->now + sim_disk_stuck_ns(sf->loop->host, sf->path) +
                sim_disk_latency(sf->loop->host));
     return o;
 }
@@ -530,7 +540,7 @@ static int now_begin(struct sim_file *f, enum sim_disk_op op, uint64_t amount)
 
     sim_disk_watched(h, op);
     sim_trace(h->sim, SIM_DISK, f->inode->number, amount);
-    sim_disk_block(&f->loop->base);
+    sim_disk_block(&f->loop->base, f->path);
     return sim_disk_fault(h, f->path, op, amount);
 }
 

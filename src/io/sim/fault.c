@@ -154,6 +154,12 @@ void sim_disk_stick(struct sim_host *h, uint64_t ns)
         h->disk.stuck_until = until;
 }
 
+void sim_disk_stick_file(struct sim_host *h, const char *path, uint64_t ns)
+{
+    h->disk.stuck_file.path = path;
+    h->disk.stuck_file.until = h->sim->now + ns;
+}
+
 /* As a back end over a real kernel passes it on. That one tries again until a passing error is
  * over. */
 static int fault_seen(const struct sim_host *h, enum sim_disk_op op, int fault)
@@ -216,16 +222,21 @@ uint64_t sim_disk_latency(struct sim_host *h)
     return ns;
 }
 
-uint64_t sim_disk_stuck_ns(const struct sim_host *h)
+uint64_t sim_disk_stuck_ns(const struct sim_host *h, const char *path)
 {
-    return h->sim->now < h->disk.stuck_until ? h->disk.stuck_until - h->sim->now : 0;
+    const struct sim_disk *d = &h->disk;
+    const bool is_stuck_file = d->stuck_file.until > d->stuck_until && path != NULL &&
+                               strcmp(path, d->stuck_file.path) == 0;
+    const uint64_t until = is_stuck_file ? d->stuck_file.until : d->stuck_until;
+
+    return h->sim->now < until ? until - h->sim->now : 0;
 }
 
 /* Of several calls in one turn, the first waits until the disk is no longer stuck. */
-void sim_disk_block(struct loop *l)
+void sim_disk_block(struct loop *l, const char *path)
 {
     struct sim_loop *sl = sim_loop_of(l);
-    uint64_t stuck_ns = sim_disk_stuck_ns(sl->host);
+    uint64_t stuck_ns = sim_disk_stuck_ns(sl->host, path);
 
     sim_block(l, sim_disk_latency(sl->host));
     if (stuck_ns > 0)

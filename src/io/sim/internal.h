@@ -235,6 +235,10 @@ struct sim_disk {
     uint32_t slow_num, slow_den;
     uint64_t slow_ns_max;
     uint64_t stuck_until; /* true time */
+    struct {
+        const char *path;
+        uint64_t until;
+    } stuck_file;
     uint64_t lies_from;
     struct {
         uint32_t inode; /* its number */
@@ -458,8 +462,8 @@ void sim_disk_watched(struct sim_host *h, enum sim_disk_op op);
 int sim_disk_fault(struct sim_host *h, const char *path, enum sim_disk_op op, uint64_t offset);
 int sim_name_fault(struct sim_host *h, const char *path);
 uint64_t sim_disk_latency(struct sim_host *h);
-uint64_t sim_disk_stuck_ns(const struct sim_host *h);
-void sim_disk_block(struct loop *l); /* a blocking call takes its time */
+uint64_t sim_disk_stuck_ns(const struct sim_host *h, const char *path); /* which may be NULL */
+void sim_disk_block(struct loop *l, const char *path); /* a blocking call takes its time */
 
 /* disk.c */
 struct sim_inode *sim_disk_find(struct sim_host *h, const char *path); /* NULL: no such file */
@@ -473,6 +477,7 @@ void sim_files_free(struct sim_loop *l);
 
 int sim_file_open(struct loop *l, const char *path, unsigned flags, struct loop_file **out);
 void sim_file_close(struct loop_file *f);
+void sim_file_bring(struct loop *to, struct loop_file *f);
 uint64_t sim_file_size(const struct loop_file *f);
 void sim_file_info(const struct loop_file *f, struct loop_file_info *out);
 int sim_file_resize(struct loop_file *f, uint64_t size, bool reserve);

@@ -313,7 +313,7 @@ int sim_name_create(struct sim_host *h, const char *path, bool is_dir, struct si
 
 static int call_begin(struct loop *l, const char *path, char normal[SIM_PATH_MAX])
 {
-    sim_disk_block(l);
+    sim_disk_block(l, NULL);
     return sim_path_normalize(path, normal) ? 0 : -ENAMETOOLONG;
 }
 

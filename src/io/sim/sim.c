@@ -544,15 +544,32 @@ static void simloop_destroy(struct loop *l)
     free(sl);
 }
 
-static int simloop_child_start(struct loop *parent, const char *name, struct loop **out)
+static int simloop_child_start(struct loop *parent, const char *name, bool is_alike,
+                               struct loop **out)
 {
     struct sim_loop *sl = sim_loop_of(parent), *child = sim_loop_of(sim_loop_create(sl->host));
 
-    (void)name;
+    (void)name, (void)is_alike;
     child->is_client = sl->is_client;
     list_push(&sl->children, &child->in_parent);
     *out = &child->base;
     return 0;
+}
+
+static void simloop_child_end(struct loop *parent, struct loop *child)
+{
+    (void)parent;
+    check(list_empty(&sim_loop_of(child)->files)); /* a real one would close them */
+    loop_destroy(child);
+}
+
+static bool simloop_has_file_ops(struct loop *l)
+{
+    list_for_each (pos, &sim_loop_of(l)->files) {
+        if (container_of(pos, struct sim_file, in_loop)->ops_count > 0)
+            return true;
+    }
+    return false;
 }
 
 /* An advice without effect. */
@@ -585,6 +602,9 @@ static const struct loop_backend sim_backend = {
     .random = simloop_random,
     .post = simloop_post,
     .child_start = simloop_child_start,
+    .child_end = simloop_child_end,
+    .has_file_ops = simloop_has_file_ops,
+    .file_bring = sim_file_bring,
     .file_open = sim_file_open,
     .file_close = sim_file_close,
     .file_size = sim_file_size,
@@ -647,6 +667,13 @@ struct loop *sim_loop_create(struct sim_host *h)
     list_init(&l->listeners);
     list_init(&l->conns);
     return &l->base;
+}
+
+uint64_t sim_loop_held_ns(const struct loop *l)
+{
+    const struct sim_loop *sl = sim_loop_of(l);
+
+    return sl->held_until > sl->sim->now ? sl->held_until - sl->sim->now : 0;
 }
 
 bool sim_loop_is_dead(const struct loop *l)

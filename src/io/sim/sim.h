@@ -80,6 +80,7 @@ void sim_host_pause(struct sim_host *h, uint64_t ns);
 void sim_host_suspend(struct sim_host *h, uint64_t ns);
 /* This loop alone turns no more for so long, like one that waits in a call. */
 void sim_loop_hold(struct loop *l, uint64_t ns);
+uint64_t sim_loop_held_ns(const struct loop *l); /* how much longer: by that, or by a stuck disk */
 bool sim_loop_is_dead(const struct loop *l);
 /* Whose loop turns at this moment: what it calls runs on that host. 0: nobody's. */
 uint32_t sim_host_turning(const struct sim *s);
@@ -147,6 +148,9 @@ bool sim_disk_will_lie(const struct sim_host *h); /* one that was asked for is s
 /* What is asked of the disk within the next `ns` is answered only after them, blocking calls too.
  */
 void sim_disk_stick(struct sim_host *h, uint64_t ns);
+/* The same for this file alone, on a disk that does not rotate. The caller keeps `path`, which has no
+ * leading slash. It replaces the host's last such file. */
+void sim_disk_stick_file(struct sim_host *h, const char *path, uint64_t ns);
 /* Ends all of these and slowness; but what is stuck stays so, and what was to fail fails. */
 void sim_disk_clear_faults(struct sim_host *h);
 /* A call that is to fail is under way: its error is still to come. */

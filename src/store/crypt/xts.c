@@ -30,7 +30,6 @@ enum {
 
 struct xts {
     struct loop_filter filter;
-    struct loop *loop;
     struct loop_file *raw;
     gnutls_cipher_hd_t encrypter, decrypter;
     uint64_t domain;
@@ -133,7 +132,7 @@ static void read_on_done(struct loop_op *op)
     parent->result = decrypt_read(x, &t, op->result);
     pool_put(&x->reads, r);
     if (!list_empty(&x->waiting_reads))
-        loop_wake(x->loop, &x->task);
+        loop_wake(x->filter.loop, &x->task);
     parent->done(parent);
 }
 
@@ -146,7 +145,7 @@ static void reads_submit(struct xts *x)
         list_remove(&r->parent->link);
         const struct loop_transfer t = transfer_of(r->parent);
         loop_op_init(&r->op, read_on_done);
-        loop_transfer_start(x->loop, &r->op, x->raw, &t);
+        loop_transfer_start(x->filter.loop, &r->op, x->raw, &t);
     }
 }
 
@@ -179,7 +178,7 @@ static void write_next_piece(struct xts_write *w)
 
     while (piece.iov_count < (int)w->bounces_count && w->encrypted < w->len)
         write_fill_bounce(w, &w->bounces[piece.iov_count++], whole.offset);
-    loop_transfer_start(w->xts->loop, &w->op, w->xts->raw, &piece);
+    loop_transfer_start(w->xts->filter.loop, &w->op, w->xts->raw, &piece);
 }
 
 static void write_finish(struct xts_write *w, int64_t result)
@@ -192,7 +191,7 @@ static void write_finish(struct xts_write *w, int64_t result)
         pool_put(&x->bounces, w->bounces[--w->bounces_count].iov_base);
     pool_put(&x->writes, w);
     if (!list_empty(&x->waiting_writes))
-        loop_wake(x->loop, &x->task);
+        loop_wake(x->filter.loop, &x->task);
     parent->done(parent);
 }
 
@@ -205,7 +204,7 @@ static void write_on_done(struct loop_op *op)
         return;
     }
     list_push(&w->xts->ready_writes, &w->link);
-    loop_wake(w->xts->loop, &w->xts->task);
+    loop_wake(w->xts->filter.loop, &w->xts->task);
 }
 
 /* In order, and with all of its buffers at once: so no write starves, and no two wait for each other. */
@@ -263,7 +262,8 @@ static void xts_step(struct task *task)
     reads_submit(x);
     const int result = writes_submit(x);
     if (result == -EAGAIN) {
-        loop_timer_start(x->loop, &x->gate_timer, loop_now(x->loop) + GATE_RETRY_MS * NS_PER_MS);
+        loop_timer_start(x->filter.loop, &x->gate_timer,
+                         loop_now(x->filter.loop) + GATE_RETRY_MS * NS_PER_MS);
         return;
     }
     while (!list_empty(&x->ready_writes))
@@ -274,7 +274,7 @@ static void xts_on_gate_timer(struct loop_timer *t)
 {
     struct xts *x = container_of(t, struct xts, gate_timer);
 
-    loop_wake(x->loop, &x->task);
+    loop_wake(x->filter.loop, &x->task);
 }
 
 static void xts_start(struct loop_filter *f, struct loop_op *op, struct loop_transfer t)
@@ -286,7 +286,7 @@ static void xts_start(struct loop_filter *f, struct loop_op *op, struct loop_tra
     if (!t.is_write)
         reads_submit(x);
     else if (writes_submit(x) < 0)
-        loop_wake(x->loop, &x->task);
+        loop_wake(x->filter.loop, &x->task);
 }
 
 static int64_t xts_read_now(struct loop_filter *f, void *buf, size_t len, uint64_t offset)
@@ -316,7 +316,7 @@ static void xts_close(struct loop_filter *f)
 {
     struct xts *x = container_of(f, struct xts, filter);
 
-    loop_timer_stop(x->loop, &x->gate_timer);
+    loop_timer_stop(x->filter.loop, &x->gate_timer);
     task_cancel(&x->task);
     gnutls_cipher_deinit(x->encrypter);
     gnutls_cipher_deinit(x->decrypter);
@@ -347,7 +347,6 @@ int xts_stack(struct loop *loop, struct loop_file **file, const struct key_slots
                                  .read_now = xts_read_now,
                                  .write_now = xts_write_now,
                                  .close = xts_close},
-                      .loop = loop,
                       .raw = *file,
                       .encrypter = cipher_of(key),
                       .decrypter = cipher_of(key),
@@ -361,5 +360,6 @@ int xts_stack(struct loop *loop, struct loop_file **file, const struct key_slots
     loop_timer_init(&x->gate_timer, xts_on_gate_timer);
     task_init(&x->task, xts_step);
     *file = loop_file_stack(*file, &x->filter);
+    check(x->filter.loop == loop);
     return 0;
 }

@@ -230,18 +230,28 @@ static void on_log_written(struct loop_op *op)
     disks_hang = false;
 }
 
-/* A log device beside its rotating disk. */
-static void a_file_does_not_wait_behind_the_queue_of_another(void **state)
+/* A log device beside its rotating disk, or disks that share a loop. */
+static void a_file_does_not_wait_behind_the_queues_of_others(void **state)
 {
+    enum { MORE_FILES = 8 };
+    static struct flagged flushes[MORE_FILES][HUNG_OPS];
     struct disk *disk = disks_start_hanging(1);
     uint32_t hung = 0;
     struct pool_op write = {.loop = disk->loop, .left = &hung};
 
     (void)state;
+    for (uint32_t k = 0; k < MORE_FILES; k++) {
+        struct loop_file *f = pool_file(disk->loop);
+        os_file(f)->is_memory = false;
+        for (uint32_t i = 0; i < HUNG_OPS; i++) {
+            loop_op_init(&flushes[k][i].op, on_done_stop);
+            loop_flush(disk->loop, &flushes[k][i].op, f);
+        }
+    }
     loop_op_init(&write.op, on_log_written);
     loop_write(disk->loop, &write.op, pool_file(disk->loop), "x", 1, 0);
     loop_run(disk->loop);
-    assert_int_equal(hung, POOL_SHARE);
+    assert_int_equal(hung, (1 + MORE_FILES) * POOL_SHARE);
     disks_recover(disk, 1);
     disks_end(disk, 1);
 }
@@ -253,7 +263,7 @@ int main(void)
         cmocka_unit_test(a_loop_takes_its_share_of_the_pool_and_no_more),
         cmocka_unit_test(a_loop_writes_and_ends_while_the_disks_of_all_others_hang),
         cmocka_unit_test(an_idle_disk_keeps_one_thread_and_a_loop_without_files_none),
-        cmocka_unit_test(a_file_does_not_wait_behind_the_queue_of_another),
+        cmocka_unit_test(a_file_does_not_wait_behind_the_queues_of_others),
     };
 
     setenv("UV_THREADPOOL_SIZE", "12", 1); /* 4 * POOL_SHARE */
