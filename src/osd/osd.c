@@ -1236,6 +1236,36 @@ static void osd_open_store(struct osd *o, uint64_t memory)
     store_open_start(&o->opening);
 }
 
+static void osd_init_opening(struct osd *o, const struct osd_config *config)
+{
+    o->opening = (struct store_open){
+        .config =
+            {
+                .loop = o->loop,
+                .path = config->path,
+                .osd = config->id,
+                .node = config->node,
+                .failed = osd_on_store_failed,
+                .arg = o,
+                .scrub_period_s = o->scrub_period_s,
+                .scrub_rate = config->scrub_rate,
+                .scrub_bad = osd_on_scrub_bad,
+                .has_repair_backlog = osd_has_repair_backlog,
+                .lost = osd_on_page_lost,
+                .is_gone = osd_image_is_gone,
+                .may_defrag = osd_may_defrag,
+                .root_kind = osd_root_kind,
+                .pool_of = osd_pool_of,
+                .checks_pins = config->checks_pins,
+                .discard = config->discard,
+                .shares_loop = config->shares_loop,
+                .key = config->key,
+            },
+        .done = osd_on_opened,
+    };
+    memcpy(o->opening.config.cluster, config->cluster, sizeof(config->cluster));
+}
+
 int osd_open(const struct osd_config *config, struct osd **out)
 {
     struct osd *o = mem_zalloc(sizeof(*o));
@@ -1278,31 +1308,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_folds_open(o);
     osd_flattens_open(o);
     o->list_scratch = mem_zalloc(OSD_LIST_CHUNK);
-    o->opening = (struct store_open){
-        .config =
-            {
-                .loop = o->loop,
-                .path = config->path,
-                .osd = config->id,
-                .node = config->node,
-                .failed = osd_on_store_failed,
-                .arg = o,
-                .scrub_period_s = o->scrub_period_s,
-                .scrub_rate = config->scrub_rate,
-                .scrub_bad = osd_on_scrub_bad,
-                .has_repair_backlog = osd_has_repair_backlog,
-                .lost = osd_on_page_lost,
-                .is_gone = osd_image_is_gone,
-                .may_defrag = osd_may_defrag,
-                .root_kind = osd_root_kind,
-                .pool_of = osd_pool_of,
-                .checks_pins = config->checks_pins,
-                .discard = config->discard,
-                .key = config->key,
-            },
-        .done = osd_on_opened,
-    };
-    memcpy(o->opening.config.cluster, config->cluster, sizeof(config->cluster));
+    osd_init_opening(o, config);
     if (!config->waits)
         osd_open_store(o, config->memory);
     *out = o;

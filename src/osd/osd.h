@@ -48,6 +48,7 @@ struct osd_config {
     enum store_discard discard;
     const struct disk_key *key; /* as of the store */
     bool checks_pins;           /* tests only: as of the store */
+    bool shares_loop;           /* as of the store */
     bool waits;                 /* with the store, for osd_proceed() */
     /* Optional, on the osd's loop: it serves (registered), or it failed for good (error, a
      * sentence; 0: it was removed from the cluster, or is of another node). */

@@ -24,6 +24,7 @@
 #include "base/heap.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "io/aside.h"
 #include "store/index/slab.h"
 #include "store/claim.h"
 #include "store/format.h"
@@ -310,6 +311,7 @@ struct store {
     struct store_config config;
     struct store_open *open; /* until it is answered */
     struct recovery *recovery;
+    struct aside aside; /* of the start; meanwhile `loop` is its loop */
     struct loop_file *file;
     struct logdev *logdev; /* NULL: there is no log device */
     struct loop_file_info info;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "io/allocator.h"
 #include "io/loop_last.h"
 #include "store/index/lookup.h"
 #include "store/legacy/legacy.h"
@@ -220,6 +221,63 @@ static void store_on_idle(struct loop_timer *t)
 
 /* ---- Opening and closing ---- */
 
+/* Recovery has ended with open->result. From here on, nothing blocks. */
+static void store_begin(struct store *s)
+{
+    struct store_open *o = s->open;
+
+    if (s->failed != 0) /* a device that is gone makes the index look damaged */
+        snprintf(o->error, sizeof(o->error), "%s", s->failed_what);
+    o->incarnation = s->super.boot;
+    s->is_started = true;
+    if (o->result < 0 || s->failed != 0) {
+        store_fail(s, o->result, "start");
+        store_abandon_open(s);
+        return;
+    }
+    if (s->logdev != NULL)
+        logdev_serve(s->logdev);
+    claim_watch(s);
+    budget_reset(s);
+    if (space_needs_checkpoint(s))
+        checkpoint_want(s); /* T13: the step answers when it is published */
+    else
+        store_answer_open(s);
+}
+
+static void store_recover_aside(struct aside *a)
+{
+    struct store *s = container_of(a, struct store, aside);
+
+    s->loop = a->loop;
+    recovery_start(s);
+}
+
+static void store_on_home(struct aside *a)
+{
+    struct store *s = container_of(a, struct store, aside);
+
+    s->loop = s->config.loop;
+    if (s->file != NULL)
+        aside_bring_file(s->loop, s->file);
+    if (s->logdev != NULL)
+        s->logdev->loop = s->loop;
+    if (s->logdev != NULL && !s->logdev->is_self)
+        aside_bring_file(s->loop, s->logdev->file);
+    store_begin(s);
+}
+
+static void store_start_aside(struct store *s)
+{
+    s->aside = (struct aside){.run = store_recover_aside, .done = store_on_home};
+    const int result = aside_start(&s->aside, s->loop, "disk-start");
+    if (result == 0)
+        return;
+    snprintf(s->open->error, sizeof(s->open->error), "the system refuses a thread for its start");
+    s->is_started = true;
+    store_fail(s, result, "start");
+}
+
 void store_open_start(struct store_open *o)
 {
     struct store *s = mem_zalloc(sizeof(*s));
@@ -244,11 +302,15 @@ void store_open_start(struct store_open *o)
     list_init(&s->reads);
     list_init(&s->reads_starved);
     list_init(&s->reads_blocked);
+    list_init(&s->page_writes);
     pool_init(&s->rooms_pool, STORE_WRITES_MAX, ROOM_SIZE, 64);
     pool_init(&s->transfers_pool, STORE_TRANSFERS_MAX, sizeof(struct transfer), 64);
     pool_init(&s->gaps_pool, STORE_GAPS_MAX, (size_t)STORE_GAP_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     ring_init(s);
-    recovery_start(s);
+    if (s->config.shares_loop && !MUTANT(store_start_on_loop))
+        store_start_aside(s);
+    else
+        recovery_start(s);
 }
 
 void store_opened(struct store *s, int result, const char *error)
@@ -256,24 +318,12 @@ void store_opened(struct store *s, int result, const char *error)
     struct store_open *o = s->open;
 
     recovery_free(s);
-    if (s->failed != 0) /* a device that is gone makes the index look damaged */
-        error = s->failed_what;
+    o->result = result;
     snprintf(o->error, sizeof(o->error), "%.*s", (int)sizeof(o->error) - 1, error);
-    o->incarnation = s->super.boot;
-    s->is_started = true;
-    if (result < 0 || s->failed != 0) {
-        store_fail(s, result, "start");
-        store_abandon_open(s);
-        return;
-    }
-    if (s->logdev != NULL)
-        logdev_serve(s->logdev);
-    claim_watch(s);
-    budget_reset(s);
-    if (space_needs_checkpoint(s))
-        checkpoint_want(s); /* T13: the step answers when it is published */
+    if (s->aside.loop != NULL)
+        aside_end(&s->aside);
     else
-        store_answer_open(s);
+        store_begin(s);
 }
 
 void store_drops_reported(struct store *s)
@@ -303,8 +353,26 @@ bool store_is_quiet(const struct store *s)
            (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
 
+/* This may take seconds, and uses no loop. */
+static void *store_free(void *store)
+{
+    struct store *s = store;
+
+    index_deinit(s);
+    space_free(s);
+    free(s->freed.items);
+    stable_free(s);
+    pool_deinit(&s->gaps_pool);
+    pool_deinit(&s->transfers_pool);
+    pool_deinit(&s->rooms_pool);
+    free(s);
+    allocator_request_trim();
+    return NULL;
+}
+
 void store_close(struct store *s)
 {
+    aside_deinit(&s->aside);
     recovery_free(s);
     scrub_free(s);
     log_scrub_free(s);
@@ -315,20 +383,19 @@ void store_close(struct store *s)
     migration_free(s);
     geometry_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
+    space_halt(s);
+    lookup_halt(s);
     task_cancel(&s->task);
     task_cancel(&s->submit_task);
-    index_deinit(s);
-    space_free(s);
-    free(s->freed.items);
-    stable_free(s);
     ring_deinit(s);
-    pool_deinit(&s->gaps_pool);
-    pool_deinit(&s->transfers_pool);
-    pool_deinit(&s->rooms_pool);
     logdev_close(s->logdev);
     if (s->file != NULL)
         loop_file_close(s->file);
-    free(s);
+    s->loop = NULL;
+    if (s->config.shares_loop)
+        aside_dispose(s->config.loop, store_free, s);
+    else
+        store_free(s);
 }
 
 /* How much of `limit` the objects take. It is the greater share: of the tree's quota, or of the ring. */

@@ -165,6 +165,8 @@ struct store_config {
     void (*lost)(void *arg); /* optional: store_unknown() has risen for some PGs */
     uint64_t memory;         /* the budget of the index, in bytes; 0: unlimited */
     enum store_discard discard;
+    /* The start, which blocks, is made on another thread (io/aside.h). That may call root_kind() and pool_of(). */
+    bool shares_loop;
     bool rebuilds_space;      /* the start recounts slots and objects from the leaves (T13) */
     bool moves_pages;         /* the start rewrites every page */
     bool avoids_logdev_pages; /* no new page goes to the log device */

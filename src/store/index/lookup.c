@@ -1,4 +1,5 @@
 #include "store/index/lookup.h"
+#include "store/paged/trees.h"
 
 void lookup_init(struct store *s)
 {
@@ -9,6 +10,16 @@ void lookup_init(struct store *s)
     cache_init(s);
     seeks_init(s);
     unknown_init(s);
+}
+
+void lookup_halt(struct store *s)
+{
+    loop_timer_stop(s->loop, &s->checkpoint.timer);
+    seeks_halt(s);
+    trees_halt(s);
+    unknown_halt(s);
+    cache_halt(s);
+    trim_halt(s);
 }
 
 void lookup_deinit(struct store *s)

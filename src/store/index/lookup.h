@@ -26,6 +26,8 @@ static inline uint64_t object_key(const struct store_id *id)
 }
 
 void lookup_init(struct store *s);
+/* In a store with a loop, before index_deinit(): the index has no task or timer from now on. */
+void lookup_halt(struct store *s);
 void lookup_deinit(struct store *s);
 uint64_t lookup_bytes(const struct store *s); /* of memory, besides the cache */
 /* After each tree_set_root() of the object tree, and before any frozen object leaves the index. */

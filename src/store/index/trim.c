@@ -159,10 +159,14 @@ static void trimmer_enqueue(struct store *s, struct pg *pg)
     loop_wake(s->loop, &s->trimmer->task);
 }
 
-void trim_free(struct store *s)
+void trim_halt(struct store *s)
 {
     if (s->trimmer != NULL)
         task_cancel(&s->trimmer->task);
+}
+
+void trim_free(struct store *s)
+{
     free(s->trimmer);
 }
 

@@ -31,6 +31,7 @@ struct pg_trim {
     bool is_searched; /* the trimmer's pass is about this PG as it is now */
 };
 
+void trim_halt(struct store *s);
 void trim_free(struct store *s);
 /* The PG has other entries than before. */
 void trim_reset(struct pg_trim *trim);

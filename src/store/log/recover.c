@@ -39,6 +39,9 @@
  * again: RENEW --> BOOT_FIRST --> ... --> BOOT_REST_FLUSH --> done. It needs nothing else, since
  * all that a start would find is in memory.
  *
+ * A start makes blocking calls, and its steps may be long. So a store that shares its loop starts
+ * aside (store.c). A renewal has neither.
+ *
  * Any read or write of the device can fail, and so can any rule about what was read. Then the store
  * is not opened, nothing is served, and nothing that was durable is changed.
  */
@@ -146,14 +149,24 @@ static void recover_fail(struct recovery *r, int result, const char *error)
 
 /* ---- Device ---- */
 
-/* Before each write. False: the start has failed, and r is freed. */
+/*
+ * Before each write. False: the start has failed, and r is freed; or the step will be repeated.
+ * An open store must not block, and renews its claim by itself. That is overdue if the disk hangs.
+ */
 static bool recover_keeps_claim(struct recovery *r)
 {
-    const int result = claim_renew_now(r->s);
+    struct store *s = r->s;
+    const bool may_block = r->renew == NULL || MUTANT(store_renewal_blocks);
+    const int result = may_block ? claim_renew_now(s) : s->claim.lost;
 
-    if (result < 0)
+    if (result < 0) {
         recover_fail(r, result, claim_error_text(result));
-    return result == 0;
+        return false;
+    }
+    if (may_block || claim_allows_writes(s))
+        return true;
+    loop_timer_start(s->loop, &r->timer, loop_now(s->loop) + LOCK_TRY_MS * NS_PER_MS);
+    return false;
 }
 
 /*

@@ -10,8 +10,7 @@
 
 /*
  * Formats, opens and loads a log device (logdev.h), and replays its entries onto the disk. All of
- * these calls block, so a replay may delay the node's other disks. A sparse file does not start
- * until its file system has space for the replay.
+ * these calls block. A sparse file does not start until its file system has space for the replay.
  */
 
 /* Each block of a part that cannot be read is tried, which may take seconds. */

@@ -572,6 +572,17 @@ void cache_init(struct store *s)
     s->may_miss = s->config.checks_pins;
 }
 
+/* A load pins its family. */
+void cache_halt(struct store *s)
+{
+    list_for_each (l, &s->object_cache->pinned) {
+        struct load *load = container_of(l, struct family, link)->load;
+        if (load != NULL)
+            task_cancel(&load->task);
+    }
+    task_cancel(&s->object_cache->task);
+}
+
 void cache_free(struct store *s)
 {
     struct object_cache *c = s->object_cache;
@@ -581,7 +592,6 @@ void cache_free(struct store *s)
         while (!list_empty(lists[i]))
             family_free(c, container_of(list_pop(lists[i]), struct family, link));
     }
-    task_cancel(&c->task);
     hash_deinit(&c->families);
     free(c);
 }

@@ -21,6 +21,7 @@
     ((uint32_t)INT32_MAX) /* object.pg_place of a cached object, which is in no PG's list */
 
 void cache_init(struct store *s);
+void cache_halt(struct store *s);
 void cache_free(struct store *s);
 /* Both cover the page cache too. Pinned objects may exceed the limit. */
 void cache_set_limit(struct store *s, uint64_t bytes);

@@ -57,8 +57,6 @@ void checkpoint_init(struct checkpoint *c)
 
 void checkpoint_deinit(struct store *s)
 {
-    if (loop_timer_is_running(&s->checkpoint.timer))
-        loop_timer_stop(s->loop, &s->checkpoint.timer);
     free(s->checkpoint.page);
 }
 

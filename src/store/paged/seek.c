@@ -386,12 +386,19 @@ void seeks_init(struct store *s)
     s->seeks = k;
 }
 
+void seeks_halt(struct store *s)
+{
+    struct seeks *k = s->seeks;
+
+    loop_timer_stop(s->loop, &k->timer);
+    searches_free(k, &k->running);
+    searches_free(k, &k->answered);
+}
+
 void seeks_free(struct store *s)
 {
     struct seeks *k = s->seeks;
 
-    if (loop_timer_is_running(&k->timer))
-        loop_timer_stop(s->loop, &k->timer);
     searches_free(k, &k->running);
     searches_free(k, &k->answered);
     waiters_release(k, &k->sleepers, false);

@@ -35,6 +35,7 @@ struct seek_answer {
 };
 
 void seeks_init(struct store *s);
+void seeks_halt(struct store *s);
 void seeks_free(struct store *s);
 
 /* 1: found. 0: there is none. -EAGAIN: ask again when `wake`, which may be NULL, is woken. -EIO.

@@ -180,6 +180,15 @@ void space_resize(struct store *s, const struct superblock *old)
     space_lay_out(s->space);
 }
 
+void space_halt(struct store *s)
+{
+    if (s->space == NULL)
+        return;
+    space_load_free(s->space);
+    space_update_free(s->space);
+    task_cancel(&s->space->io_task);
+}
+
 void space_free(struct store *s)
 {
     struct space *sp = s->space;

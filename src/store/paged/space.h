@@ -18,6 +18,7 @@
 void space_init(struct store *s);
 /* After any change of the format, size or ring in the superblock (T14). */
 void space_resize(struct store *s, const struct superblock *old);
+void space_halt(struct store *s);
 void space_free(struct store *s);                  /* also without space_init() */
 uint64_t space_fixed_bytes(const struct store *s); /* memory that follows the disk's size */
 uint64_t space_delta_bytes(const struct store *s); /* memory that checkpoints release */

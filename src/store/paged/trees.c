@@ -76,6 +76,14 @@ void trees_open(struct store *s)
             .cache = s->tree_cache, .format = formats[i], .owner = &s->trees_task});
 }
 
+void trees_halt(struct store *s)
+{
+    if (s->tree_cache == NULL)
+        return;
+    tree_cache_halt(s->tree_cache);
+    task_cancel(&s->trees_task);
+}
+
 void trees_close(struct store *s)
 {
     if (s->tree_cache == NULL)
@@ -83,7 +91,6 @@ void trees_close(struct store *s)
     for (uint32_t i = 0; i < TREE_COUNT; i++)
         tree_close(s->trees[i]);
     tree_cache_close(s->tree_cache);
-    task_cancel(&s->trees_task);
 }
 
 static bool trees_read_roots(struct store *s, uint64_t slot)

@@ -10,6 +10,7 @@
 
 /* Both are empty at first, and stay so in a store that is not paged. */
 void trees_open(struct store *s);
+void trees_halt(struct store *s);
 void trees_close(struct store *s); /* also if they were never opened */
 
 /* Call both between scan_adopt() and replay. This one blocks for a page. 0 or -EBADMSG. */

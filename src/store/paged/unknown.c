@@ -620,6 +620,11 @@ void unknown_init(struct store *s)
     s->unknown = u;
 }
 
+void unknown_halt(struct store *s)
+{
+    task_cancel(&s->unknown->task);
+}
+
 void unknown_free(struct store *s)
 {
     struct unknown *u = s->unknown;
@@ -633,6 +638,5 @@ void unknown_free(struct store *s)
         free(container_of(list_pop(&u->rescues), struct rescue, link));
     while (!list_empty(&u->ranges))
         free(container_of(list_pop(&u->ranges), struct range, link));
-    task_cancel(&u->task);
     free(u);
 }

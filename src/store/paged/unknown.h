@@ -18,6 +18,7 @@
 #include "store/paged/catalog_row.h"
 
 void unknown_init(struct store *s);
+void unknown_halt(struct store *s);
 void unknown_free(struct store *s);
 
 /* The tree has new damage, or the store has failed. */

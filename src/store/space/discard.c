@@ -288,9 +288,8 @@ static bool discard_is_wanted(const struct store *s, const struct loop_file_info
 
 void discard_start(struct store *s)
 {
-    struct loop_file_info info;
+    const struct loop_file_info info = s->info;
 
-    loop_file_info(s->file, &info);
     if (!discard_is_wanted(s, &info))
         return;
     uint64_t align = info.discard_align <= STORE_BLOCK ? 1 : info.discard_align / STORE_BLOCK;

@@ -444,6 +444,13 @@ struct tree_cache *tree_cache_open(const struct tree_cache_config *config)
     return c;
 }
 
+void tree_cache_halt(struct tree_cache *c)
+{
+    list_for_each (l, &c->trees)
+        tree_update_free(container_of(l, struct tree, in_cache));
+    task_cancel(&c->task);
+}
+
 void tree_cache_close(struct tree_cache *c)
 {
     if (c == NULL)

@@ -45,7 +45,7 @@ struct world {
     bool is_encrypted;
     const struct disk_key *key;
     bool pins; /* the test pins for itself; otherwise misses block */
-    bool discards, discards_log;
+    bool discards, discards_log, shares_loop;
     uint32_t node;                       /* 0: claims are ignored */
     uint32_t self_blocks;                /* it is formatted as its own log device */
     uint64_t scrub_period_s, scrub_rate; /* 0: no scrub */
@@ -120,12 +120,13 @@ static struct {
     bool is_encrypted;
 } world_group;
 
-/* STORE_ENCRYPTED=1 encrypts all stores. */
+/* STORE_ENCRYPTED=1 encrypts all stores, and STORE_ASIDE=1 starts them as on a shared loop. */
 static inline void world_create(struct world *w, const struct sim_config *config)
 {
     *w = (struct world){.sim = sim_create(config), .key = &world_key, .pg_count = 2};
     w->memory = world_group.memory;
     w->is_encrypted = world_group.is_encrypted || env_number("STORE_ENCRYPTED", 0) != 0;
+    w->shares_loop = env_number("STORE_ASIDE", 0) != 0;
     w->host = sim_host_create(w->sim, 1);
     w->loop = sim_loop_create(w->host);
 }
@@ -243,6 +244,7 @@ static inline void world_open_start(struct world *w)
                    .scrub_bad = w->scrub_bad,
                    .discard = w->discards ? STORE_DISCARD_AUTO : STORE_DISCARD_OFF,
                    .discards_log = w->discards_log,
+                   .shares_loop = w->shares_loop,
                    .memory = w->memory,
                    .checks_pins = w->pins},
         .done = world_on_opened,
