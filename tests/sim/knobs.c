@@ -62,6 +62,8 @@ static const struct {
         {"confirms", 0, 1,
          "nodes read everything from their own replicas, as they do large parts of volumes"},
     [KNOB_LOOPS] = {"loops", 1, 16, "each client has so many loops, and lends calls to the others"},
+    [KNOB_SHARED_LOOPS] = {"shared_loops", 0, (1 << CLUSTER_NODES) - 1,
+                           "a bit for each node whose disks share a loop"},
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
     [KNOB_DEFRAG] = {"defrag", 0, 2,
                      "each disk moves all its objects, again and again; 2: those that are read"},

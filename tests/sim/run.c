@@ -210,6 +210,17 @@ static uint64_t draw_loops(uint64_t seed)
     return seed > 20 && draw < 3 ? 2 + draw : 1;
 }
 
+/* Likewise: on no node, on all, or on some, the disks share a loop. */
+static uint64_t draw_shared_loops(const struct run *r)
+{
+    const uint64_t draw = mix64(r->result->seed ^ 0x736861726564ull),
+                   all = (1 << CLUSTER_NODES) - 1;
+
+    if (r->result->seed <= 20 || r->options->is_recorded || draw % 3 == 0)
+        return 0;
+    return draw % 3 == 1 ? all : draw / 3 & all;
+}
+
 static uint64_t draw_volume_pages(uint64_t seed)
 {
     const uint64_t draw = mix64(seed ^ 0x7061676573ull);
@@ -247,6 +258,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .defrags_reads = defrag == 2,
         .confirms_all = run_knob(r, KNOB_CONFIRMS, r->result->seed % 7 == 6) != 0,
         .relays = (uint32_t)run_knob(r, KNOB_LOOPS, draw_loops(r->result->seed)) - 1,
+        .shared_loops = (uint32_t)run_knob(r, KNOB_SHARED_LOOPS, draw_shared_loops(r)),
         .nodes = r->nodes_count,
         .has_sites = r->layouts.kind != LAYOUT_FLAT,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),

@@ -169,6 +169,7 @@ enum knob {
     KNOB_NEAR,
     KNOB_CONFIRMS,
     KNOB_LOOPS,
+    KNOB_SHARED_LOOPS,
     KNOB_NFS4,
     KNOB_RIVALS,
     KNOB_NVME,

@@ -836,6 +836,17 @@ void checks_deinit(struct run *r)
     probes_watch(NULL, NULL);
 }
 
+/* Else its other disks would stop serving. To damage a copy, the simulator itself makes blocking reads. */
+static void check_shared_loops(struct run *r)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        const struct loop *loop = r->cluster.osds[i].loop;
+        if (loop != NULL && cluster_shares_loop(&r->cluster, i) && !r->damaging &&
+            sim_loop_held_ns(loop) > 0)
+            run_fail(r, "a stuck disk blocks the shared loop of node %u", i + 1);
+    }
+}
+
 void checks_step(struct run *r)
 {
     const struct map *map = newest_map(r);
@@ -843,6 +854,7 @@ void checks_step(struct run *r)
     look_for_full_disks(r);
     look_for_fenced_clients(r);
     check_local_deadlines(r);
+    check_shared_loops(r);
     if (r->cluster.unreadable_layer != 0 && !r->exceeded)
         run_fail(r, "a block of layer %llx is said to be lost",
                  (unsigned long long)r->cluster.unreadable_layer);

@@ -300,6 +300,21 @@ static void node_link_osd(struct cluster_osd *o)
     }
 }
 
+bool cluster_shares_loop(const struct cluster *c, uint32_t index)
+{
+    return (c->options.shared_loops >> index & 1) != 0;
+}
+
+static struct net *osd_sibling(const struct cluster_osd *o)
+{
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        const struct cluster_osd *other = &o->node->cluster->osds[i];
+        if (other->loop == o->loop && other->net != NULL)
+            return other->net;
+    }
+    return NULL;
+}
+
 void cluster_open_osd(struct cluster_osd *o)
 {
     struct cluster_node *n = o->node;
@@ -308,6 +323,7 @@ void cluster_open_osd(struct cluster_osd *o)
         .loop = o->loop,
         .identity = cluster_identity(n),
         .self = net_endpoint_make(NET_OSD, o->id),
+        .sibling = osd_sibling(o),
         .resolve = node_osd_resolve,
         .handle = node_osd_handle,
         .peer_lost = node_osd_peer_lost,
@@ -321,6 +337,7 @@ void cluster_open_osd(struct cluster_osd *o)
         .path = o->path,
         .class = options->has_hdds ? "hdd" : NULL,
         .key = &disk_key,
+        .shares_loop = cluster_shares_loop(n->cluster, (uint32_t)(n - n->cluster->nodes)),
         .serving = node_osd_serving,
         .failed = node_osd_failed,
         .unreadable = node_osd_unreadable,
@@ -396,6 +413,23 @@ static void use_relays(const struct cluster *c, struct client *client)
     client_set_parts_max(client, CLIENT_PARTS_DEFAULT);
 }
 
+static void osd_loops_create(struct cluster *c, uint32_t index)
+{
+    for (uint32_t i = index; i < cluster_osds(c); i += CLUSTER_NODES)
+        c->osds[i].loop = i != index && cluster_shares_loop(c, index)
+                              ? c->osds[index].loop
+                              : sim_loop_create(c->nodes[index].host);
+}
+
+static void osd_loops_destroy(struct cluster *c, uint32_t index)
+{
+    for (uint32_t i = index; i < cluster_osds(c); i += CLUSTER_NODES) {
+        if (i == index || !cluster_shares_loop(c, index))
+            loop_destroy(c->osds[i].loop);
+        c->osds[i].loop = NULL;
+    }
+}
+
 void cluster_start_node(struct cluster *c, uint32_t index)
 {
     struct cluster_node *n = &c->nodes[index];
@@ -406,8 +440,7 @@ void cluster_start_node(struct cluster *c, uint32_t index)
     n->stopped = n->may_stop = false;
     n->starts++;
     n->control_loop = sim_loop_create(n->host);
-    for (uint32_t i = index; i < CLUSTER_OSDS; i += CLUSTER_NODES)
-        c->osds[i].loop = i < cluster_osds(c) ? sim_loop_create(n->host) : NULL;
+    osd_loops_create(c, index);
     n->client_loop = sim_loop_create(n->host);
     sim_loop_set_client(n->client_loop);
     make_dirs(n->control_loop);
@@ -465,11 +498,8 @@ static void osd_end(struct cluster_osd *o)
         osd_close(o->object);
     if (o->net != NULL)
         net_destroy(o->net);
-    if (o->loop != NULL)
-        loop_destroy(o->loop);
     o->object = NULL;
     o->net = NULL;
-    o->loop = NULL;
     o->ballast = 0; /* it was its store's, which is closed */
     o->gave_up = false;
     o->swap_calling = o->has_stopped = false;
@@ -496,6 +526,7 @@ void cluster_crash_node(struct cluster *c, uint32_t index, bool power_loss)
     net_acceptor_destroy(n->acceptor);
     for (uint32_t i = index; i < CLUSTER_OSDS; i += CLUSTER_NODES)
         osd_end(&c->osds[i]);
+    osd_loops_destroy(c, index);
     net_destroy(n->client_net);
     net_destroy(n->control_net);
     if (n->rdma != NULL)

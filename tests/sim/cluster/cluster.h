@@ -152,6 +152,8 @@ struct cluster_node {
 struct cluster_options {
     uint32_t nodes; /* that there are or will be */
     uint32_t osds;  /* of each; 0: one */
+    uint32_t
+        shared_loops; /* a bit for each node, by index, whose OSDs have one loop; else each has its own */
     uint32_t voter_dead_ms;
     uint32_t level; /* of the programs that the nodes begin with */
     uint32_t lease_ms, subwrite_ms;
@@ -220,6 +222,7 @@ bool cluster_command(struct cluster *c, uint32_t index, const struct meta_comman
 
 /* The first part of the locations in that site. */
 const char *cluster_site_name(uint32_t site);
+bool cluster_shares_loop(const struct cluster *c, uint32_t index);
 bool cluster_is_witness(const struct cluster *c, uint32_t index);
 
 /* It was started, and may have crashed since. */

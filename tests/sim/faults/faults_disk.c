@@ -131,6 +131,22 @@ static void room_look(struct run *r, uint32_t i, uint64_t now)
         faults_kill_node(r, faults_node_of(i), false, 100 * NS_PER_MS);
 }
 
+static void stick_all_disks(struct run *r, uint32_t node, uint64_t ns)
+{
+    run_note(r, "stuck disks of node, ms", node + 1, ns / NS_PER_MS);
+    sim_disk_stick(r->cluster.nodes[node].host, ns);
+}
+
+/* Its neighbour on the loop and Raft go on. */
+static void stick_one_disk(struct run *r, uint32_t node, uint64_t ns)
+{
+    const uint64_t nth = prng_below(sim_prng(r->sim), cluster_osds(&r->cluster) / CLUSTER_NODES);
+    const struct cluster_osd *o = &r->cluster.osds[node + nth * CLUSTER_NODES];
+
+    run_note(r, "stuck disk on a shared loop: osd, ms", o->id, ns / NS_PER_MS);
+    sim_disk_stick_file(r->cluster.nodes[node].host, o->path + 1, ns);
+}
+
 /* What is asked of it is done at the end. */
 void fault_stuck(struct run *r)
 {
@@ -141,8 +157,10 @@ void fault_stuck(struct run *r)
     if (r->stuck_ns[i] != 0 || r->restart_ns[i] != 0 || !atlas_allows(r, FAULT_STUCK))
         return;
     faults_begun(r, FAULT_STUCK, ns);
-    run_note(r, "stuck disk of node, ms", i + 1, ns / NS_PER_MS);
-    sim_disk_stick(r->cluster.nodes[i].host, ns);
+    if (cluster_shares_loop(&r->cluster, i) && prng_chance(p, 2, 3))
+        stick_one_disk(r, i, ns);
+    else
+        stick_all_disks(r, i, ns);
     r->stuck_ns[i] = sim_now(r->sim) + ns;
 }
 
