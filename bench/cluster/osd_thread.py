@@ -39,7 +39,7 @@ def threads(cluster: bench.Cluster) -> dict[str, float]:
     found = {}
     for task in (task for pid in cluster.pids for task in glob.glob(f"/proc/{pid}/task/*")):
         with open(task + "/comm", encoding="utf-8") as comm, open(task + "/schedstat", encoding="utf-8") as stat:
-            if comm.read().startswith("osd."):
+            if comm.read().startswith("disks."):
                 found[os.path.basename(task)] = int(stat.read().split()[0]) / 1000
     return found
 
@@ -102,7 +102,7 @@ def run_setup(skerry: str, setup: str, of: dict[str, str], figures: Figures) -> 
     def prepare(disk: str) -> None:
         devices.put_in_place_of(os.path.realpath(disk))
         with open(os.path.join(os.path.dirname(disk), "..", "node.conf"), "a", encoding="utf-8") as f:
-            f.write("[node]\nbusy_poll = off\n")
+            f.write("[node]\nbusy_poll = off\ndisk_loops = per-disk\n")
 
     try:
         cluster = bench.Cluster(skerry, directory, SIZE, prepare)

@@ -340,7 +340,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Thread {{ $labels.loop }} of {{ $labels.instance }} has no time left, and is a limit now. Let clients use other nodes if it is the gateway; add disks if it is an OSD."
+          summary: "Thread {{ $labels.loop }} of {{ $labels.instance }} has no time left, and is a limit now. Let clients use other nodes if it is the gateway; if it serves disks, see `skerry health explain DISK_LOOP_SATURATED`."
 
       - alert: SkerryNodeTakenForDead
         expr: increase(skerry_client_fenced_total[1h]) > 2

@@ -7,7 +7,8 @@
  *              S3 requests; the first also listens
  *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
  *              client of its own; the first also takes the requests for all
- *   OSDs       one thread for each disk: the OSD and its net
+ *   disks      one thread or several (disks/loop_plan.h): each some OSDs and their nets
+ *   disk-start while a disk is probed or its store starts: what must block (io/aside.h)
  *   databases  one thread for each volume that this node owns: its database, which blocks
  *   MHD        libmicrohttpd's own threads, for the admin socket and for metrics: pass requests on
  *   worker     while a disk is added, or disks are listed: what must block
@@ -41,6 +42,7 @@
 #include "gw/nfs/nfs.h"
 #include "gw/nvme/nvme.h"
 #include "gw/s3/s3.h"
+#include "io/aside.h"
 #include "io/child.h"
 #include "io/disks.h"
 #include "meta/state/state.h"
@@ -55,6 +57,7 @@
 #include "node/history.h"
 #include "node/older.h"
 #include "node/disks/key_watch.h"
+#include "node/disks/loops.h"
 #include "node/clients/listen.h"
 #include "node/disks/state_copy.h"
 #include "host/thread.h"
@@ -97,15 +100,16 @@ struct node_damage {
     char name[META_NAME_MAX], where[24];
 };
 
-/* Asks the loop of another OSD to link its net with that of `to`. */
-struct node_osd_link {
-    struct loop_msg msg;
-    atomic_bool is_posted; /* and not taken yet */
-    struct net *from;
-    struct node_osd *to;
+/* What is found out before an OSD's store opens (probe.c). */
+struct osd_probe {
+    struct aside aside;
+    int error;
+    char refusal[2 * PROBLEM_TEXT_MAX + 2];
+    bool has_keys; /* also if they did not open the disk */
+    struct osd_keys keys;
 };
 
-/* A thread and a net, which stay until the node ends, and the OSD that uses them. */
+/* A net on one of the disks' loops, which stays until the node ends, and the OSD that uses it. */
 struct node_osd {
     struct node *node;
     _Atomic uint32_t id; /* changes when the next disk takes the place of one that is gone */
@@ -113,10 +117,12 @@ struct node_osd {
     char class[DISK_CLASS_MAX];
     atomic_bool index_on_hdd; /* when it began to serve */
     struct disk_mark device;  /* none: a file. Written before it serves */
+    struct disk_label label;  /* likewise */
     bool has_ram_log;         /* a reboot would lose its log device. Likewise */
     uint64_t host_memory;     /* or the limit of its container, when it was started */
     uint64_t memory;          /* the budget with which its store is opened */
-    struct node_thread thread;
+    struct disk_loop *loop;
+    bool is_hdd; /* when its loop was chosen */
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */
     struct osd_relay relay;
@@ -129,9 +135,7 @@ struct node_osd {
     struct loop_msg msg_proceed;
     bool is_ours;
     bool is_dispensable; /* by the same map: osd_is_dispensable() */
-    /* Meanwhile, its own loop probes the devices. */
-    struct loop_msg msg_probe;
-    const char *hung; /* says which one does not respond; NULL: both do */
+    struct osd_probe probe;
 
     /* On the control loop, told by the OSD's. */
     enum node_osd_outcome outcome;
@@ -160,8 +164,6 @@ struct node_osd {
     uint32_t failures;
     /* The incarnation that its disk came to, which is an older state; 0: is not. */
     uint32_t refused;
-
-    struct node_osd_link links[NODE_OSDS_MAX]; /* by the other OSD's place in the table */
 
     struct loop_msg msg_stop, msg_stopped;
     sem_t stopped;
@@ -274,6 +276,7 @@ struct node {
     atomic_ullong dir_size, dir_free; /* bytes of the file system of the node directory */
     uint32_t osds_count;
     struct node_osd *osds[NODE_OSDS_MAX];
+    struct disk_loops disk_loops;
     struct rotation rotation;
     struct list surveys;  /* of the control loop: io/survey.h */
     struct list says_all; /* of activity.c */
@@ -321,7 +324,7 @@ struct node {
 /* Calls from `from`, a net of `thread`, to `peer` go to the peer's net `to` without a socket. */
 void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, struct net *to);
 
-/* Start serving the store at `path` as OSD `id`, with a thread, a net, and links to the other nets
+/* Start serving the store at `path` as OSD `id`, with a loop, a net, and links to the other nets
  * of the process; or start it again, after node_osd_let_go(). The store opens in the background,
  * once the cluster has said that the disk is of this node. Only `disk add` takes it from another:
  * it gives `added`, and gets the OSD there. */
@@ -347,7 +350,6 @@ int node_osds_start_all(struct node *n, struct problem *p);
 
 /* Serve no more: 0 when all have nothing in flight, within `ms`. */
 void node_osds_stop(struct node *n, uint32_t ms);
-void node_osds_halt(struct node *n);
 void node_osds_free(struct node *n);
 
 /* ---- osd.c: on the control loop ---- */
@@ -355,6 +357,11 @@ void node_osds_free(struct node *n);
 struct net *node_osd_route(struct node *n, uint32_t id);
 /* NULL, with the problem: it is down, or on another node. */
 struct node_osd *node_osd_serving(struct node *n, uint32_t id, struct problem *p);
+
+/* ---- probe.c: on the OSD's loop ---- */
+
+/* Ends with osd_proceed(). */
+void node_osd_probe_and_open(struct node_osd *o);
 
 /* ---- host_risks.c ---- */
 

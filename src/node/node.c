@@ -403,7 +403,7 @@ static void node_stop_serving(struct node *n)
 
 static void node_free(struct node *n)
 {
-    node_osds_halt(n);
+    disk_loops_halt(n);
     node_gateways_end_threads(n);
     node_volumes_end_threads(n);
     node_thread_stop(&n->control);

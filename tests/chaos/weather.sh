@@ -106,14 +106,17 @@ one() { # KIND
 }
 
 scenario_weather() {
-    local k end choices kind line=""
+    local k more end choices kind line=""
     RANDOM=$seed
     read -r -a choices <<<"$kinds"
     draw_memory
     cluster_net 5
     cluster_start
     allow_nbd
-    for k in $(seq "$nodes"); do disk "$k" "$weather_disk"; done
+    for k in $(seq "$nodes"); do
+        disk "$k" "$weather_disk"
+        for more in $(seq 2 "$disks"); do disk "$k" "$weather_disk" "d$k.$more"; done
+    done
     until_true 60 is_whole 1 || fail "not whole at first"
     if [ -n "$ec" ]; then
         pool=coded

@@ -267,6 +267,13 @@ const struct health_code health_codes[] = {
      "The log device was moved to a RAM disk or tmpfs.",
      "Do not reboot. Stop the node, run `skerry store set-log DISK LOG` with a partition or folder "
      "on an SSD, or with `none`, and start the node."},
+    {"DISK_LOOP_SATURATED", STATUS_WARN,
+     "An event loop that serves disks has used 90 % of a core for a minute, so its disks are "
+     "slower than they could be. `skerry_disk_loop_saturated` names the loop.",
+     "The load is more than one core can serve. Where cores are few, several disks share a loop.",
+     "If the node has idle cores, raise `disk_loops` in its node file, and restart it. Otherwise "
+     "give it more CPUs, or add nodes. If the loop has only one disk, add disks. If the speed is "
+     "good enough, mute this check."},
     {"DISK_MEMORY_LOW", STATUS_WARN,
      "A disk's memory budget is below its fixed needs, which it takes anyway. Or, for five "
      "minutes, most of its I/O has waited for index reads, or objects in use have exceeded the "

@@ -7,7 +7,7 @@
 #include "meta/pack.h"
 #include "net/removed.h"
 
-enum { REPORT_FIELDS_MIN = 12, REPORT_FIELDS = 13 };
+enum { REPORT_FIELDS_MIN = 12, REPORT_FIELDS = 14 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
 {
@@ -170,6 +170,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     troubles_put(&p, &r->index, INDEX_ON_HDD, INDEX_TROUBLES);
     strained_put(&p, &r->strained);
     pack_u64(&p, r->rdma_obstacle);
+    pack_u64(&p, r->loop_remedy);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -203,8 +204,10 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
     unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
     troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
     strained_get(&u, &r.strained);
-    if (fields >= REPORT_FIELDS)
+    if (fields > REPORT_FIELDS_MIN)
         r.rdma_obstacle = (uint8_t)unpack_u64(&u, INT8_MAX);
+    if (fields >= REPORT_FIELDS)
+        r.loop_remedy = (uint8_t)unpack_u64(&u, INT8_MAX);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

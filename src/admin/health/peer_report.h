@@ -46,6 +46,15 @@ enum rdma_obstacle {
     RDMA_OBSTACLES
 };
 
+/* What would relieve a saturated loop of a node's disks. */
+enum loop_remedy {
+    LOOP_REMEDY_NONE,  /* no loop is saturated */
+    LOOP_REMEDY_LOOPS, /* it has several disks, and there are fewer loops than cores */
+    LOOP_REMEDY_CORES,
+    LOOP_REMEDY_DISKS, /* it has only one */
+    LOOP_REMEDIES
+};
+
 struct host_risks {
     uint32_t ram_log_osd;  /* the first whose log device is in RAM; 0: none */
     bool lacks_io_flusher; /* and needs it (host/io_flusher.h) */
@@ -91,6 +100,7 @@ struct peer_report {
     struct index_troubles index;
     uint8_t listen_errors[LISTEN_KINDS];
     uint8_t rdma_obstacle; /* enum rdma_obstacle, or a later release's */
+    uint8_t loop_remedy;   /* enum loop_remedy, likewise */
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */

@@ -289,6 +289,35 @@ static void check_log_devices(const struct status_input *in, struct status_repor
              status_likewise(c));
 }
 
+static void check_disk_loops(const struct status_input *in, struct status_report *r)
+{
+    static const char *const actions[LOOP_REMEDIES] = {
+        [LOOP_REMEDY_LOOPS] = "raise disk_loops in the node file, and restart the node",
+        [LOOP_REMEDY_CORES] = "give the node more CPUs, and restart it; or add nodes",
+        [LOOP_REMEDY_DISKS] = "that loop has only one disk, so add disks to spread the load",
+    };
+    char list[STATUS_LIST_MAX] = "";
+    const struct peer_report *first = NULL;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        const struct peer_report *p = in->probes->reports[i];
+        if (p->loop_remedy == LOOP_REMEDY_NONE || p->loop_remedy >= LOOP_REMEDIES)
+            continue;
+        status_list(list, name_of(in->map, p->node).text);
+        if (count++ == 0)
+            first = p;
+    }
+    if (first == NULL)
+        return;
+    struct status_check *c = status_add(r, "DISK_LOOP_SATURATED", STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message),
+             "a loop that serves disks has no CPU time left, and limits their speed: %s", list);
+    snprintf(c->action, sizeof(c->action), "on %s: %s", name_of(in->map, first->node).text,
+             actions[first->loop_remedy]);
+}
+
 /* ---- Indexes of disks ---- */
 
 /* False: no disk has this trouble. */
@@ -432,6 +461,7 @@ void status_check_watched(const struct status_input *in, struct status_report *r
         check_dirs(in, r);
         check_io_flushers(in, r);
         check_log_devices(in, r);
+        check_disk_loops(in, r);
         check_disk_memory(in, r);
         check_indexes(in, r);
         check_defragmentation(in, r);

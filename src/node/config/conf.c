@@ -15,6 +15,7 @@
 #include "host/setup.h"
 #include "io/whole_file.h"
 #include "osd/osd.h"
+#include "node/disks/loop_plan.h"
 
 enum {
     SCRUB_PERIOD_MIN_S = 60,
@@ -205,6 +206,15 @@ static bool conf_threads(const char *text, uint32_t max, uint32_t *out)
     return true;
 }
 
+/* A loop starts with its first disk, so the most that there can be gives each disk its own. */
+static bool conf_disk_loops(const char *text, uint32_t *out)
+{
+    if (strcasecmp(text, "per-disk") != 0)
+        return conf_threads(text, DISK_LOOPS_MAX, out);
+    *out = DISK_LOOPS_MAX;
+    return true;
+}
+
 /* "a.example, 10.0.0.2:7401". */
 static bool conf_contacts(struct node_conf *conf, const char *text)
 {
@@ -264,6 +274,7 @@ enum conf_key {
     CONF_IO,
     CONF_BUSY_POLL,
     CONF_LOOPS,
+    CONF_DISK_LOOPS,
     CONF_S3_WORKERS,
     CONF_SCRUB_PERIOD,
     CONF_SCRUB_RATE,
@@ -295,6 +306,7 @@ static const struct {
     {"node", "io", CONF_IO},
     {"node", "busy_poll", CONF_BUSY_POLL},
     {"node", "loops", CONF_LOOPS},
+    {"node", "disk_loops", CONF_DISK_LOOPS},
     {"net", "listen", CONF_LISTEN},
     {"net", "advertise", CONF_ADVERTISE},
     {"net", "tls", CONF_TLS},
@@ -365,6 +377,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_IO] = "auto, uring or uv",
     [CONF_BUSY_POLL] = "a time such as 50us, up to 1000us, or auto or off",
     [CONF_LOOPS] = "a number from 1 to 16, or auto",
+    [CONF_DISK_LOOPS] = "a number from 1 to 64, per-disk or auto",
     [CONF_S3_WORKERS] = "a number from 1 to 64, or auto",
     [CONF_SCRUB_PERIOD] = "a time such as 14d or 36 hours, from 1m to 366d, or off",
     [CONF_SCRUB_RATE] = "bytes per second such as 64M, at least 1M",
@@ -441,6 +454,8 @@ static bool conf_threading(struct node_conf *conf, enum conf_key what, const cha
         return loop_kind_parse(value, &conf->io);
     if (what == CONF_BUSY_POLL)
         return conf_busy_poll(value, &conf->busy_poll_ns);
+    if (what == CONF_DISK_LOOPS)
+        return conf_disk_loops(value, &conf->disk_loops);
     if (what == CONF_S3_WORKERS)
         return conf_threads(value, S3_WORKERS_MAX, &conf->s3_workers);
     return conf_threads(value, NODE_GATEWAYS_MAX, &conf->loops);
@@ -450,6 +465,12 @@ static bool conf_public_read(struct node_conf *conf, const char *value)
 {
     conf->s3_private = conf_is_off(value);
     return conf->s3_private || strcasecmp(value, "on") == 0;
+}
+
+static bool conf_refusal(struct node_conf *conf, const char *value)
+{
+    conf->refusals_ignored = strcasecmp(value, "ignore") == 0;
+    return conf->refusals_ignored || strcasecmp(value, "dead") == 0;
 }
 
 static bool conf_disk(struct node_conf *conf, enum conf_key what, const char *value)
@@ -514,6 +535,7 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_IO:
     case CONF_BUSY_POLL:
     case CONF_LOOPS:
+    case CONF_DISK_LOOPS:
     case CONF_S3_WORKERS:
         return conf_threading(conf, what, value);
     case CONF_SCRUB_PERIOD:
@@ -532,8 +554,7 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_ELECTION:
         return conf_ms(value, 200, 30000, &conf->election_ms);
     case CONF_REFUSAL:
-        conf->refusals_ignored = strcasecmp(value, "ignore") == 0;
-        return conf->refusals_ignored || strcasecmp(value, "dead") == 0;
+        return conf_refusal(conf, value);
     case CONF_COUNT:
         break;
     }
@@ -691,13 +712,24 @@ static void conf_note_ports(struct node_conf *conf, const struct node_options *c
         conf->from_file[i] = given[i] && options[i] == NULL;
 }
 
+static int conf_read_variable(struct node_conf *conf, enum conf_key what, const char *name,
+                              struct problem *p)
+{
+    const char *value = getenv(name);
+
+    if (value == NULL || value[0] == '\0' || conf_set(conf, what, value))
+        return 0;
+    return problem_set(p, PROBLEM_USAGE, "usage", "%s must be %s, not \"%.60s\"", name,
+                       conf_takes[what], value);
+}
+
 static int conf_read_options(const struct node_options *c, struct node_conf *conf,
                              struct problem *p)
 {
     const char *listen = c->listen, *nbd = c->nbd;
     const char *log = c->log, *io = c->io;
     const char *nfs = c->nfs, *http = c->http;
-    const char *s3 = c->s3, *loops = getenv("SKERRY_LOOPS");
+    const char *s3 = c->s3;
     if (listen != NULL) {
         conf->listen_given = true;
         if (setup_parse_addr(listen, "--listen", &conf->listen, p) < 0)
@@ -721,9 +753,9 @@ static int conf_read_options(const struct node_options *c, struct node_conf *con
     if (io != NULL && !loop_kind_parse(io, &conf->io))
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "--io must be auto, uring or uv, not \"%.60s\"", io);
-    if (loops != NULL && loops[0] != '\0' && !conf_set(conf, CONF_LOOPS, loops))
-        return problem_set(p, PROBLEM_USAGE, "usage", "SKERRY_LOOPS must be %s, not \"%.60s\"",
-                           conf_takes[CONF_LOOPS], loops);
+    if (conf_read_variable(conf, CONF_LOOPS, "SKERRY_LOOPS", p) < 0 ||
+        conf_read_variable(conf, CONF_DISK_LOOPS, "SKERRY_DISK_LOOPS", p) < 0)
+        return -1;
     if (log == NULL)
         log = getenv("SKERRY_LOG");
     conf->log_given |= log != NULL;

@@ -65,6 +65,7 @@ struct node_conf {
     enum loop_kind io;
     uint32_t s3_workers;                 /* 0: by the host's size */
     uint32_t loops;                      /* of the gateways; 0: by the host's size */
+    uint32_t disk_loops;                 /* likewise (disks/loop_plan.h) */
     uint64_t busy_poll_ns;               /* 0: off */
     uint64_t scrub_period_s, scrub_rate; /* of each disk; 0: none, and the
                                             cluster's setting */

@@ -134,7 +134,7 @@ static int refuse_overwritten_kek(struct node *n, const struct kek *kek, struct 
     for (uint32_t i = 0; i < n->osds_count && osd == 0; i++) {
         struct node_osd *o = n->osds[i];
         if (node_thread_call(&n->control, is_serving_on_control, o) &&
-            node_thread_call(&o->thread, has_lost_kek_on_loop, &(struct kek_trial){o, kek}))
+            node_thread_call(&o->loop->thread, has_lost_kek_on_loop, &(struct kek_trial){o, kek}))
             osd = o->id;
     }
     pthread_mutex_unlock(&n->osds_lock);
@@ -201,15 +201,15 @@ int node_disk_key_check(struct node *n, const struct admin_disk *d, const struct
 
 /* ---- Serving one ---- */
 
-int node_osd_unlock(struct node_osd *o, const struct key_slots *slots, struct problem *p)
+int node_disk_unlock(struct node *n, const struct key_slots *slots, struct osd_keys *keys,
+                     struct problem *p)
 {
-    struct kek_source source = kek_source_of(o->node);
+    struct kek_source source = kek_source_of(n);
 
-    source.master = o->keys.master;
-    const int result = kek_source_unlock(&source, "it", slots, &o->keys.key, p);
-    o->keys.slots = *slots;
-    o->keys.master = *kek_source_master_of(&source, slots);
-    node_disk_note(o, result == 0);
+    source.master = keys->master;
+    const int result = kek_source_unlock(&source, "it", slots, &keys->key, p);
+    keys->slots = *slots;
+    keys->master = *kek_source_master_of(&source, slots);
     explicit_bzero(&source, sizeof(source));
     return result;
 }
@@ -273,7 +273,7 @@ static int rewrap(struct rewrap_job *j, const char *key_name)
         return -1;
     const struct poller poller = poller_start(REWRAP_POLL_MS, REWRAP_WAIT_MS);
     while (result == -EINPROGRESS && poller_wait(&poller))
-        result = node_thread_call(&j->osd->thread, rewrap_on_loop, j);
+        result = node_thread_call(&j->osd->loop->thread, rewrap_on_loop, j);
     if (result == -ENOKEY)
         return j->d != NULL ? refuse_unencrypted(j->id, p) : 0;
     if (result == 0)

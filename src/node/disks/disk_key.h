@@ -45,10 +45,14 @@ bool node_disks_renew_keys(struct node *n);
 /* admin's disk_rewrap: hands it to the worker. */
 void node_disk_rewrap(void *node, struct admin_disk *d);
 
+/* ---- Aside, before an OSD's store opens ---- */
+
+/* Fills in `keys`, which has the current master key. */
+int node_disk_unlock(struct node *n, const struct key_slots *slots, struct osd_keys *keys,
+                     struct problem *p);
+
 /* ---- On the OSD's loop ---- */
 
-/* Before its store opens. Blocks. */
-int node_osd_unlock(struct node_osd *o, const struct key_slots *slots, struct problem *p);
 /* Lets this recovery key open the disk, if the cluster wrapped it. -EINPROGRESS: call again. */
 int node_osd_escrow(struct node_osd *o, const uint8_t public_key[RECOVERY_KEY_SIZE]);
 

@@ -31,16 +31,14 @@ void node_disk_note(struct node_osd *o, bool key_works)
 {
     struct disk_note note = {.slots = o->keys.slots};
     struct map_disk *d = &note.disk;
-    struct disk_label label;
 
-    disk_label_of(o->path, &label);
     copy_printable(d->path, sizeof(d->path), o->path);
-    copy_printable(d->model, sizeof(d->model), label.model);
-    copy_printable(d->serial, sizeof(d->serial), label.serial);
+    copy_printable(d->model, sizeof(d->model), o->label.model);
+    copy_printable(d->serial, sizeof(d->serial), o->label.serial);
     copy_printable(d->key_name, sizeof(d->key_name), note.slots.kek_name);
     d->key_fails = !key_works;
     if (key_works && key_slots_are_used(&note.slots))
-        d->key_worked_ms = loop_wall_ms(o->thread.loop);
+        d->key_worked_ms = loop_wall_ms(o->loop->thread.loop);
     pthread_mutex_lock(&o->node->disk_records.lock);
     o->note = note;
     pthread_mutex_unlock(&o->node->disk_records.lock);

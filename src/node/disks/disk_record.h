@@ -40,7 +40,7 @@ struct disk_records {
 
 /* ---- On the OSD's loop ---- */
 
-/* Notes the device and the slots in o->keys. Blocks on sysfs. */
+/* Notes the device and the slots in o->keys. */
 void node_disk_note(struct node_osd *o, bool key_works);
 void node_disk_note_clear(struct node_osd *o);
 

@@ -166,7 +166,7 @@ static int grow_store(struct grow_job *j)
     const struct poller poller = poller_start(GROW_POLL_MS, GROW_WAIT_MS);
 
     for (;;) {
-        const int result = node_thread_call(&j->osd->thread, grow_on_loop, j);
+        const int result = node_thread_call(&j->osd->loop->thread, grow_on_loop, j);
         if (result != -EINPROGRESS || !poller_wait(&poller))
             return result;
     }

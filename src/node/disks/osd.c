@@ -124,7 +124,7 @@ static void osd_on_serving(void *arg, uint32_t id, uint32_t incarnation)
     struct osd_status status;
     char sub[24];
     snprintf(sub, sizeof(sub), "osd.%u", id);
-    log_info(sub, "serving path=%s incarnation=%u", o->path, incarnation);
+    log_info(sub, "serving path=%s incarnation=%u loop=%s", o->path, incarnation, o->loop->name);
     osd_status(o->osd, &status);
     atomic_store(&o->index_on_hdd, status.store.index_lacks_ssd);
     atomic_store(&o->serving_incarnation, incarnation);
@@ -162,67 +162,11 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
     loop_post(o->node->control.loop, &o->msg_failed);
 }
 
-/* ---- Whether it responds ----
- *
- * On a dead mount, even stat() and open() block for ever. So no thread of the node touches a path
- * before disk_answers() has. An OSD whose device hangs fails, and the finder retries it.
- */
-
-static bool osd_read_format(struct node_osd *o, struct store_format *format)
-{
-    struct loop_file *file;
-
-    if (loop_file_open(o->thread.loop, o->path, LOOP_FILE_DIRECT, &file) < 0)
-        return false;
-    const int result = store_probe(file, format);
-    loop_file_close(file);
-    return result == 0;
-}
-
-static void osd_probe_on_loop(struct loop_msg *msg)
-{
-    struct node_osd *o = container_of(msg, struct node_osd, msg_probe);
-    struct store_format format;
-
-    o->hung = NULL;
-    o->has_ram_log = false;
-    if (!disk_answers(o->path, NODE_DISK_ANSWER_S)) {
-        o->hung = "its disk does not respond";
-        return;
-    }
-    disk_class_of(o->path, o->class);
-    disk_mark_of(o->path, &o->device);
-    if (!osd_read_format(o, &format) || format.logdev[0] == '\0' ||
-        store_logdev_is_self(format.logdev))
-        return;
-    if (!disk_answers(format.logdev, NODE_DISK_ANSWER_S))
-        o->hung = "its log device does not respond";
-    else
-        o->has_ram_log = disk_is_ram(format.logdev) && !disk_is_ram(o->path);
-}
-
 /* ---- Whose it is ----
  *
  * Opening a store writes to it. On shared storage another node may serve it by now, and our map may
  * be as old as our last run: so we wait for one that shows all that the cluster has agreed to.
  */
-
-/* If the disk cannot be read or is not this OSD's, the store says so. */
-static void osd_unlock_and_proceed(struct node_osd *o)
-{
-    char why[2 * PROBLEM_TEXT_MAX + 2];
-    struct store_format format;
-    struct problem p;
-
-    if (!osd_read_format(o, &format) || format.osd != o->id ||
-        memcmp(format.cluster, o->node->identity.cluster, sizeof(format.cluster)) != 0 ||
-        node_osd_unlock(o, &format.slots, &p) == 0) {
-        osd_proceed(o->osd, o->memory, 0, NULL);
-        return;
-    }
-    snprintf(why, sizeof(why), "%s: %s", p.message, p.why);
-    osd_proceed(o->osd, o->memory, -ENOKEY, why);
-}
 
 static void osd_proceed_on_loop(struct loop_msg *msg)
 {
@@ -232,10 +176,8 @@ static void osd_proceed_on_loop(struct loop_msg *msg)
         osd_allow_log_discard(o->osd);
     if (!o->is_ours)
         osd_proceed(o->osd, o->memory, 0, "the cluster does not list it as a disk of this node");
-    else if (o->hung != NULL)
-        osd_proceed(o->osd, o->memory, -ETIMEDOUT, o->hung);
     else
-        osd_unlock_and_proceed(o);
+        node_osd_probe_and_open(o);
 }
 
 static void osd_on_looked(struct meta_call *c)
@@ -273,7 +215,7 @@ static void osd_on_look_timer(struct loop_timer *t)
         o->is_dispensable = osd_is_dispensable(map, o->id);
         node_disk_master(o->node, &o->keys.master);
         o->memory = osd_memory_budget(map, o->node->identity.node, o->host_memory);
-        loop_post(o->thread.loop, &o->msg_proceed);
+        loop_post(o->loop->thread.loop, &o->msg_proceed);
     }
 }
 
@@ -283,21 +225,25 @@ static int osd_make_net_on_loop(void *arg)
 {
     struct node_osd *o = arg;
     struct node *n = o->node;
-    struct net_config net = {.loop = o->thread.loop,
+    struct net_config net = {.loop = o->loop->thread.loop,
                              .identity = n->net_identity,
                              .self = net_endpoint_make(NET_OSD, o->id),
                              .resolve = osd_net_resolve,
                              .handle = osd_net_handle,
                              .peer_lost = osd_net_peer_lost,
+                             .sibling = o->loop->nets[0],
                              .arg = o};
-    return net_create(&net, &o->net);
+    const int result = net_create(&net, &o->net);
+
+    o->loop->nets[o->loop->nets_count++] = o->net;
+    return result;
 }
 
 static int osd_open_on_loop(void *arg)
 {
     struct node_osd *o = arg;
     struct node *n = o->node;
-    struct osd_config config = {.loop = o->thread.loop,
+    struct osd_config config = {.loop = o->loop->thread.loop,
                                 .net = o->net,
                                 .meta = &o->relay.access,
                                 .id = o->id,
@@ -312,6 +258,7 @@ static int osd_open_on_loop(void *arg)
                                 .host_memory = o->host_memory,
                                 .discard = n->conf.discard,
                                 .key = &o->keys.key,
+                                .shares_loop = true,
                                 .waits = true,
                                 .serving = osd_on_serving,
                                 .failed = osd_on_failed,
@@ -342,18 +289,7 @@ void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, 
     node_thread_call(thread, link_on_loop, &l);
 }
 
-static void link_on_msg(struct loop_msg *msg)
-{
-    struct node_osd_link *l = container_of(msg, struct node_osd_link, msg);
-    struct net *from = l->from;
-    const struct node_osd *to = l->to;
-
-    atomic_store(&l->is_posted, false); /* before the id is read, which may change again */
-    net_link(from, net_endpoint_make(NET_OSD, to->id), to->net);
-}
-
-/* All nets of the process know each other, so a request to a neighbour needs no socket. Nobody waits
- * for the loop of another OSD: that may be opening a device that hangs. */
+/* All nets of the process know each other, so a request to a neighbour needs no socket. */
 static void osd_link_all(struct node_osd *o)
 {
     struct node *n = o->node;
@@ -362,19 +298,14 @@ static void osd_link_all(struct node_osd *o)
     node_gateways_link(n, self, o->net);
     node_volumes_link(n, self, o->net);
     node_link(&n->control, n->control_net, self, o->net);
-    node_link(&o->thread, o->net, net_endpoint_make(NET_CONTROL, n->identity.node), n->control_net);
+    node_link(&o->loop->thread, o->net, net_endpoint_make(NET_CONTROL, n->identity.node),
+              n->control_net);
     for (uint32_t i = 0; i < n->osds_count; i++) {
         struct node_osd *other = n->osds[i];
         if (other == o)
             continue;
-        struct node_osd_link *l = &o->links[i];
-        if (!atomic_exchange(&l->is_posted, true)) {
-            l->msg.run = link_on_msg;
-            l->from = other->net;
-            l->to = o;
-            loop_post(other->thread.loop, &l->msg);
-        }
-        node_link(&o->thread, o->net, net_endpoint_make(NET_OSD, other->id), other->net);
+        node_link(&other->loop->thread, other->net, self, o->net);
+        node_link(&o->loop->thread, o->net, net_endpoint_make(NET_OSD, other->id), other->net);
     }
 }
 
@@ -393,12 +324,13 @@ static int osd_is_gone_on_control(void *arg)
     return o->outcome == NODE_OSD_GONE;
 }
 
-/* The place of an OSD that has left this node and closed its disk; NULL: there is none. */
-static struct node_osd *osd_find_vacancy(struct node *n)
+/* The place of an OSD that has left this node and closed its disk: on `loop`, or with NULL on any. */
+static struct node_osd *osd_find_vacancy(struct node *n, const struct disk_loop *loop)
 {
     for (uint32_t i = 0; i < n->osds_count; i++) {
         struct node_osd *o = n->osds[i];
-        if (node_thread_call(&n->control, osd_is_gone_on_control, o) && node_osd_let_go(o))
+        if ((loop == NULL || o->loop == loop) &&
+            node_thread_call(&n->control, osd_is_gone_on_control, o) && node_osd_let_go(o))
             return o;
     }
     return NULL;
@@ -406,7 +338,7 @@ static struct node_osd *osd_find_vacancy(struct node *n)
 
 int node_osd_check_place(struct node *n, struct problem *p)
 {
-    if (n->osds_count < NODE_OSDS_MAX || osd_find_vacancy(n) != NULL)
+    if (n->osds_count < NODE_OSDS_MAX || osd_find_vacancy(n, NULL) != NULL)
         return 0;
     problem_set(p, PROBLEM_FAILED, "too_many_disks", "a node can serve at most %d disks",
                 NODE_OSDS_MAX);
@@ -425,6 +357,7 @@ struct node_osd *node_osd_find(struct node *n, uint32_t id)
 struct succession {
     struct node_osd *osd;
     uint32_t id;
+    bool is_hdd;
 };
 
 static int osd_succeed_on_loop(void *arg)
@@ -448,41 +381,32 @@ static int osd_succeed_on_control(void *arg)
     check(o->outcome == NODE_OSD_GONE);
     loop_timer_stop(o->node->control.loop, &o->broken_timer);
     o->id = s->id;
+    o->is_hdd = s->is_hdd;
     o->is_locked = false;
     o->failures = o->refused = 0;
     return 0;
 }
 
-/* Gives the thread and the net of an OSD that is gone to OSD `id`. */
-static void osd_succeed(struct node_osd *o, uint32_t id)
+/* Gives the net of an OSD that is gone to OSD `id`. */
+static void osd_succeed(struct node_osd *o, uint32_t id, bool is_hdd)
 {
-    struct succession s = {o, id};
-    char name[16];
+    struct succession s = {o, id, is_hdd};
 
-    node_thread_call(&o->thread, osd_succeed_on_loop, &s);
+    node_thread_call(&o->loop->thread, osd_succeed_on_loop, &s);
     node_thread_call(&o->node->control, osd_succeed_on_control, &s);
-    snprintf(name, sizeof(name), "osd.%u", id);
-    pthread_setname_np(o->thread.thread, name);
     osd_link_all(o);
 }
 
-static int osd_create(struct node *n, uint32_t id, struct node_osd **out, struct problem *p)
+static struct node_osd *osd_create(struct node *n, uint32_t id, struct disk_loop *loop, bool is_hdd)
 {
-    char name[16];
-    if (node_osd_check_place(n, p) < 0)
-        return -1;
     struct node_osd *o = mem_zalloc(sizeof(*o));
-    snprintf(name, sizeof(name), "osd.%u", id);
-    int result = node_thread_start(&o->thread, n->conf.io, 1024, n->conf.busy_poll_ns, name);
-    if (result < 0) {
-        free(o);
-        return setup_no_loop(n->conf.io, result, p);
-    }
+
+    o->loop = loop;
+    o->is_hdd = is_hdd;
     o->node = n;
     o->id = id;
     o->outcome = NODE_OSD_FAILED; /* until it is opened */
     o->is_closed = true;
-    o->msg_probe.run = osd_probe_on_loop;
     o->msg_proceed.run = osd_proceed_on_loop;
     o->msg_serving.run = osd_serves_on_control;
     o->msg_failed.run = osd_failed_on_control;
@@ -490,12 +414,29 @@ static int osd_create(struct node *n, uint32_t id, struct node_osd **out, struct
     loop_timer_init(&o->look_timer, osd_on_look_timer);
     sem_init(&o->settled, 0, 0);
     sem_init(&o->stopped, 0, 0);
-    result = node_thread_call(&o->thread, osd_make_net_on_loop, o);
+    const int result = node_thread_call(&o->loop->thread, osd_make_net_on_loop, o);
     check(result == 0);
     node_thread_call(&n->control, osd_enter_on_control, o);
     osd_link_all(o);
-    *out = o;
-    return 0;
+    return o;
+}
+
+/* A net cannot change its loop. So only a full table gives a disk a place on another loop than the plan's. */
+static struct node_osd *osd_place(struct node *n, uint32_t id, bool is_hdd, struct problem *p)
+{
+    if (node_osd_check_place(n, p) < 0)
+        return NULL;
+    struct disk_loop *loop = disk_loops_choose(n, is_hdd, p);
+    if (loop == NULL)
+        return NULL;
+    struct node_osd *o = osd_find_vacancy(n, loop);
+    if (o == NULL && n->osds_count < NODE_OSDS_MAX)
+        return osd_create(n, id, loop, is_hdd);
+    if (o == NULL)
+        o = osd_find_vacancy(n, NULL);
+    check(o != NULL);
+    osd_succeed(o, id, is_hdd);
+    return o;
 }
 
 static int osd_begin_on_control(void *arg)
@@ -517,9 +458,7 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
                    struct problem *p)
 {
     struct node_osd *o = node_osd_find(n, id);
-    if (o == NULL && (o = osd_find_vacancy(n)) != NULL)
-        osd_succeed(o, id);
-    if (o == NULL && osd_create(n, id, &o, p) < 0)
+    if (o == NULL && (o = osd_place(n, id, disk_loops_is_hdd(path), p)) == NULL)
         return -1;
     check(o->is_closed);
     o->is_closed = false;
@@ -528,11 +467,10 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
     o->host_memory = cgroup_limit_memory(node_host_memory());
     str_copy(o->path, sizeof(o->path), path);
     node_thread_call(&n->control, osd_begin_on_control, o);
-    int result = node_thread_call(&o->thread, osd_open_on_loop, o);
+    int result = node_thread_call(&o->loop->thread, osd_open_on_loop, o);
     check(result == 0);
-    loop_post(o->thread.loop, &o->msg_probe);
     if (added != NULL) {
-        loop_post(o->thread.loop, &o->msg_proceed);
+        loop_post(o->loop->thread.loop, &o->msg_proceed);
         *added = o;
         return 0;
     }
@@ -551,7 +489,7 @@ static int osd_device_gone_on_loop(void *arg)
 
 void node_osd_device_gone(struct node_osd *o)
 {
-    node_thread_call(&o->thread, osd_device_gone_on_loop, o);
+    node_thread_call(&o->loop->thread, osd_device_gone_on_loop, o);
 }
 
 static int osd_let_go_on_loop(void *arg)
@@ -570,7 +508,7 @@ static int osd_let_go_on_loop(void *arg)
 
 bool node_osd_let_go(struct node_osd *o)
 {
-    o->is_closed = o->is_closed || node_thread_call(&o->thread, osd_let_go_on_loop, o) == 0;
+    o->is_closed = o->is_closed || node_thread_call(&o->loop->thread, osd_let_go_on_loop, o) == 0;
     return o->is_closed;
 }
 
@@ -580,9 +518,24 @@ static int osd_compare(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+/* Without `takes_hdds`, it leaves these out. */
+static void osds_start_listed(struct node *n, const uint64_t *ids, uint32_t count, bool takes_hdds)
+{
+    char path[NODEDIR_PATH_MAX];
+    struct problem p;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t id = (uint32_t)ids[i];
+        node_disk_last_path(n, id, path);
+        if (node_osd_find(n, id) == NULL && (takes_hdds || !disk_loops_is_hdd(path)) &&
+            node_osd_start(n, id, path, NULL, &p) < 0)
+            log_error("node", "%s: %s", p.message, p.why);
+    }
+}
+
 int node_osds_start_all(struct node *n, struct problem *p)
 {
-    char dir[NODEDIR_PATH_MAX], path[NODEDIR_PATH_MAX];
+    char dir[NODEDIR_PATH_MAX];
     uint64_t ids[NODE_OSDS_MAX];
     uint32_t count = 0;
     nodedir_path(n->conf.dir, "osd", dir, sizeof(dir));
@@ -598,12 +551,9 @@ int node_osds_start_all(struct node *n, struct problem *p)
     closedir(d);
     qsort(ids, count, sizeof(ids[0]), osd_compare);
 
-    for (uint32_t i = 0; i < count; i++) {
-        struct problem one;
-        node_disk_last_path(n, (uint32_t)ids[i], path);
-        if (node_osd_start(n, (uint32_t)ids[i], path, NULL, &one) < 0)
-            log_error("node", "%s: %s", one.message, one.why);
-    }
+    disk_loops_init(n);
+    osds_start_listed(n, ids, count, false); /* flash first: see loop_plan.h */
+    osds_start_listed(n, ids, count, true);
     return 0;
 }
 
@@ -660,7 +610,8 @@ static void osds_seal_logs(struct node *n)
     for (uint32_t waited_ms = 0; waited_ms < OSD_SEAL_MS; waited_ms++) {
         uint32_t sealed = 0;
         for (uint32_t i = 0; i < n->osds_count; i++)
-            sealed += node_thread_call(&n->osds[i]->thread, osd_seal_on_loop, n->osds[i]) != 0;
+            sealed +=
+                node_thread_call(&n->osds[i]->loop->thread, osd_seal_on_loop, n->osds[i]) != 0;
         if (sealed == n->osds_count)
             return;
         sleep_ms(1);
@@ -672,7 +623,7 @@ void node_osds_stop(struct node *n, uint32_t ms)
     bool all = true;
     for (uint32_t i = 0; i < n->osds_count; i++) {
         n->osds[i]->msg_stop.run = osd_stop_on_loop;
-        loop_post(n->osds[i]->thread.loop, &n->osds[i]->msg_stop);
+        loop_post(n->osds[i]->loop->thread.loop, &n->osds[i]->msg_stop);
     }
     for (uint32_t i = 0; i < n->osds_count; i++) {
         /* Once one is late, the others have had that time too. */
@@ -685,12 +636,6 @@ void node_osds_stop(struct node *n, uint32_t ms)
     }
     osds_tell_down(n);
     osds_seal_logs(n);
-}
-
-void node_osds_halt(struct node *n)
-{
-    for (uint32_t i = 0; i < n->osds_count; i++)
-        node_thread_stop(&n->osds[i]->thread);
 }
 
 /* ---- On the control loop ---- */
@@ -729,10 +674,11 @@ void node_osds_free(struct node *n)
         if (o->osd != NULL)
             osd_close(o->osd);
         net_destroy(o->net);
+        aside_deinit(&o->probe.aside);
     }
+    disk_loops_destroy(n);
     for (uint32_t i = 0; i < n->osds_count; i++) {
         struct node_osd *o = n->osds[i];
-        node_thread_destroy(&o->thread);
         sem_destroy(&o->settled);
         sem_destroy(&o->stopped);
         free(o);

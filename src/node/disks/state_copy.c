@@ -193,7 +193,7 @@ static void write_on_loop(struct loop_msg *msg)
 {
     struct osd_relay *r = container_of(msg, struct osd_relay, msg);
     struct node_osd *o = osd_of(r);
-    struct loop *loop = o->thread.loop;
+    struct loop *loop = o->loop->thread.loop;
     const struct base *base = r->writing->base;
 
     if (o->osd != NULL && base != NULL && node_osd_escrow(o, base->public_key) == -EINPROGRESS)
@@ -206,7 +206,7 @@ static void on_escrow_timer(struct loop_timer *t)
 {
     struct osd_relay *r = container_of(t, struct osd_relay, escrow_timer);
 
-    loop_post(osd_of(r)->thread.loop, &r->msg);
+    loop_post(osd_of(r)->loop->thread.loop, &r->msg);
 }
 
 static void offer(struct node_osd *o, struct edition *e)
@@ -230,7 +230,7 @@ static void offer(struct node_osd *o, struct edition *e)
                                 .is_repeat = is_repeat,
                                 .done = on_kept};
     r->msg.run = write_on_loop;
-    loop_post(o->thread.loop, &r->msg);
+    loop_post(o->loop->thread.loop, &r->msg);
 }
 
 static void on_repeat(struct loop_timer *t)

@@ -155,6 +155,7 @@ static void health_step(struct task *task)
     h->probes.own.dir_free = atomic_load(&n->dir_free);
     h->probes.own.risks = node_host_risks(n, m);
     h->probes.own.rdma_obstacle = (uint8_t)n->rdma_obstacle;
+    h->probes.own.loop_remedy = (uint8_t)disk_loops_remedy(n);
     node_key_watch_tick(n);
     health_ask_volumes(h, m);
     probes_run(&h->probes);

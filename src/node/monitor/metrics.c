@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "admin/metrics/metrics_cluster.h"
+#include "admin/metrics/metrics_sum.h"
 #include "admin/metrics/metrics_text.h"
 #include "gw/certificate.h"
 #include "node/node.h"
@@ -109,15 +110,30 @@ static void process_read(struct node *n, struct list *rows)
     metric_row_label(row, "version", SKERRY_VERSION);
 }
 
+static const struct metric_field osd_loop_fields[] = {
+    {"osd_loop_info", METRIC_GAUGE, OF(one),
+     .help = "Always 1; the labels name a disk and the loop that serves it."},
+};
+
+static const struct metric_table osd_loop_metrics = {"The loop of each disk", "osd, loop",
+                                                     sizeof(struct process_figures),
+                                                     osd_loop_fields, COUNT_OF(osd_loop_fields)};
+
 /* ---- All there are ---- */
 
-const struct metric_table *const node_metric_tables[] = {
-    &info_metrics,   &process_metrics,  &cluster_metrics, &check_metrics,
-    &pgs_metrics,    &jobs_metrics,     &backup_metrics,  &room_metrics,
-    &volume_metrics, &fullness_metrics, &strain_metrics,  &raft_metrics,
-    &meta_metrics,   &osd_metrics,      &nbd_metrics,     &nvme_metrics,
-    &nfs_metrics,    &s3_metrics,       &s3_kind_metrics, &client_metrics,
-    &loop_metrics,   &net_metrics,      &metrics_metrics, NULL};
+const struct metric_table *const node_metric_tables[] = {&info_metrics,     &process_metrics,
+                                                         &cluster_metrics,  &check_metrics,
+                                                         &pgs_metrics,      &jobs_metrics,
+                                                         &backup_metrics,   &room_metrics,
+                                                         &volume_metrics,   &fullness_metrics,
+                                                         &strain_metrics,   &raft_metrics,
+                                                         &meta_metrics,     &osd_metrics,
+                                                         &nbd_metrics,      &nvme_metrics,
+                                                         &nfs_metrics,      &s3_metrics,
+                                                         &s3_kind_metrics,  &client_metrics,
+                                                         &loop_metrics,     &disk_loop_metrics,
+                                                         &osd_loop_metrics, &net_metrics,
+                                                         &metrics_metrics,  NULL};
 
 void node_metrics_reference(void)
 {
@@ -130,15 +146,23 @@ void node_metrics_reference(void)
 
 /* ---- On each loop ---- */
 
-static void usage_read(struct loop *loop, const struct net *net, const char *name,
-                       struct list *rows)
+static void usage_read(struct loop *loop, struct net *const *nets, uint32_t nets_count,
+                       const char *name, struct list *rows)
 {
     struct loop_usage usage;
-    struct net_figures figures = {0};
+    struct list sum;
 
-    if (net != NULL)
-        net_figures(net, &figures);
-    metric_row_label(metric_row_add(rows, &net_metrics, &figures), "loop", name);
+    list_init(&sum);
+    for (uint32_t i = 0; i < nets_count; i++) {
+        struct net_figures figures = {0};
+        if (nets[i] != NULL)
+            net_figures(nets[i], &figures);
+        metric_row_add(&sum, &net_metrics, &figures);
+    }
+    metrics_add_up(&sum);
+    struct metric_row *row = container_of(list_pop(&sum), struct metric_row, link);
+    metric_row_label(row, "loop", name);
+    list_push(rows, &row->link);
     loop_usage(loop, &usage);
     metric_row_label(metric_row_add(rows, &loop_metrics, &usage), "loop", name);
 }
@@ -156,7 +180,7 @@ static void control_read(void *arg, struct list *rows)
     raft.leader = meta.leader; /* who is no member hears of it too */
     metric_row_add(rows, &raft_metrics, &raft);
     metric_row_add(rows, &meta_metrics, &meta);
-    usage_read(n->control.loop, n->control_net, "control", rows);
+    usage_read(n->control.loop, &n->control_net, 1, "control", rows);
 
     const struct map *map = meta_map(n->meta);
     if (map == NULL)
@@ -211,7 +235,7 @@ static void gateway_read(void *arg, struct list *rows)
     }
     if (g->s3 != NULL)
         s3_read(g->s3, rows);
-    usage_read(g->thread.loop, g->client.net, g->name, rows);
+    usage_read(g->thread.loop, &g->client.net, 1, g->name, rows);
 }
 
 static void volumes_read(void *arg, struct list *rows)
@@ -222,20 +246,32 @@ static void volumes_read(void *arg, struct list *rows)
     if (room != NULL && room->map != NULL)
         metrics_room(rows, &room->table, room->map);
     owners_metrics(v->owners, rows);
-    usage_read(v->thread.loop, v->client.net, v->name, rows);
+    usage_read(v->thread.loop, &v->client.net, 1, v->name, rows);
 }
 
 static void osd_read(void *arg, struct list *rows)
 {
     struct node_osd *o = arg;
     struct osd_status status = {.failed = true};
-    char name[24];
 
     if (o->osd != NULL)
         osd_status(o->osd, &status);
     metric_row_label_number(metric_row_add(rows, &osd_metrics, &status), "osd", o->id);
-    snprintf(name, sizeof(name), "osd.%u", o->id);
-    usage_read(o->thread.loop, o->net, name, rows);
+    struct metric_row *row =
+        metric_row_add(rows, &osd_loop_metrics, &(struct process_figures){.one = 1});
+    metric_row_label_number(row, "osd", o->id);
+    metric_row_label(row, "loop", o->loop->name);
+}
+
+/* The first disk of a loop also reports the loop. */
+static void first_osd_read(void *arg, struct list *rows)
+{
+    struct node_osd *o = arg;
+    const struct disk_loop *d = o->loop;
+
+    osd_read(o, rows);
+    usage_read(d->thread.loop, d->nets, d->nets_count, d->name, rows);
+    metric_row_label(metric_row_add(rows, &disk_loop_metrics, &d->load), "loop", d->name);
 }
 
 /* ---- On the control loop ---- */
@@ -243,6 +279,7 @@ static void osd_read(void *arg, struct list *rows)
 uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURCES_MAX])
 {
     struct node *n = arg;
+    bool is_reported[DISK_LOOPS_MAX] = {false};
     uint32_t count = 0;
 
     static_assert(1 + NODE_GATEWAYS_MAX + OWNERS_LOOPS_MAX + NODE_OSDS_MAX <=
@@ -256,8 +293,12 @@ uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURC
         out[count++] =
             (struct metrics_source){n->volumes[i].thread.loop, volumes_read, &n->volumes[i]};
     for (uint32_t i = 0; i < n->osds_count; i++) {
-        if (n->osds[i]->outcome != NODE_OSD_GONE)
-            out[count++] = (struct metrics_source){n->osds[i]->thread.loop, osd_read, n->osds[i]};
+        struct node_osd *o = n->osds[i];
+        if (o->outcome == NODE_OSD_GONE)
+            continue;
+        out[count++] = (struct metrics_source){
+            o->loop->thread.loop, is_reported[o->loop->number] ? osd_read : first_osd_read, o};
+        is_reported[o->loop->number] = true;
     }
     return count;
 }

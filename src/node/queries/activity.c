@@ -417,7 +417,7 @@ static void here_start(struct node *n, enum admin_say_what what, void *arg,
     for (uint32_t i = 0; i < gateways; i++)
         part_ask(s, n->gateways[i].thread.loop, says[what].gateway, &n->gateways[i]);
     for (uint32_t i = 0; i < n->osds_count && says[what].osd != NULL; i++)
-        part_ask(s, n->osds[i]->thread.loop, says[what].osd, n->osds[i]);
+        part_ask(s, n->osds[i]->loop->thread.loop, says[what].osd, n->osds[i]);
 }
 
 /* ---- Other nodes ask ---- */

@@ -149,7 +149,7 @@ void node_osds_query(void *node, struct admin_osds *q)
             continue;
         struct osd_query_row *r = &s->rows[s->rows_count++];
         r->osd = n->osds[i];
-        survey_ask(&s->survey, &r->question, r->osd->thread.loop, query_on_osd);
+        survey_ask(&s->survey, &r->question, r->osd->loop->thread.loop, query_on_osd);
     }
     survey_ask(&s->survey, &s->room_question, n->volumes[0].thread.loop, query_on_volumes);
 }

@@ -127,11 +127,11 @@ case_replace() {
     has_check 0 DISK_NOT_ENCRYPTED "$plain" || fail "the plain disk is not reported"
 }
 
-osd_threads() { cat "/proc/$(node_pid "$(of 1 dir)")"/task/*/comm | grep '^osd\.' | sort -u | xargs; }
+disk_loops() { cat "/proc/$(node_pid "$(of 1 dir)")"/task/*/comm | grep '^disks\.' | sort -u | xargs; }
 has_one_link() { [ "$(find "$(of 1 dir)/osd" -type l | wc -l)" = 1 ]; }
 
 case_places() {
-    demo_start --size 96M --nodes 2
+    SKERRY_DISK_LOOPS=per-disk demo_start --size 96M --nodes 2
     import_image 0
     osd=osd.$(basename "$(of 1 dir)"/osd/*)
     for round in 1 2 3; do
@@ -140,7 +140,7 @@ case_places() {
         until_true 20 has_one_link || fail "$old is not let go"
         sleep 0.2 # closing it takes a turn of the loops
     done
-    [ "$(osd_threads)" = "$old $osd" ] || fail "removed disks keep their threads: $(osd_threads)"
+    [ "$(disk_loops)" = "disks.0 disks.1" ] || fail "removed disks keep their loops: $(disk_loops)"
     await_whole 0 "after the replacements"
     verify_image 0 "through the other node"
     verify_image 1 "through the node of the new disk"

@@ -32,7 +32,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     for (uint32_t i = 0; i < STRAIN_KINDS; i++)
         r.strained.of[i] = (struct strained){STRAIN_COUNT_MAX, UINT32_MAX - i, STRAIN_PERCENT_MAX};
     r.index.wanted_mib = UINT32_MAX;
-    r.rdma_obstacle = INT8_MAX;
+    r.rdma_obstacle = r.loop_remedy = INT8_MAX;
     memset(r.listen_errors, UINT8_MAX, sizeof(r.listen_errors));
     for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
         r.index.of[i].count = UINT8_MAX;
@@ -53,10 +53,32 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     assert_true(back.risks.ram_log_osd == UINT32_MAX && back.risks.lacks_io_flusher);
     assert_int_equal(back.risks.locked_osd, UINT32_MAX);
     assert_int_equal(back.rdma_obstacle, INT8_MAX);
+    assert_int_equal(back.loop_remedy, INT8_MAX);
     assert_int_equal(back.obstacles.count, OBSTACLES_MAX);
     assert_true(obstacles_has(&back.obstacles, r.obstacles.items[0]));
     for (size_t len = 0; len < bytes.len; len++)
         assert_false(peer_report_get((struct slice){buf, len}, 1, &back));
+}
+
+static void a_saturated_loop_is_reported_by_other_nodes(void **state)
+{
+    static const struct map map;
+    static struct peer_report sent, received;
+    static struct probes probes = {.reports = {&probes.own, &received}, .reports_count = 2};
+    static struct status_report r;
+    const struct status_input in = {.map = &map, .probes = &probes};
+    uint8_t buf[PEER_REPORT_MAX];
+
+    (void)state;
+    for (sent.loop_remedy = 0; sent.loop_remedy <= LOOP_REMEDIES; sent.loop_remedy++) {
+        const bool is_known = sent.loop_remedy > 0 && sent.loop_remedy < LOOP_REMEDIES;
+        assert_true(peer_report_get(peer_report_put(&sent, buf), 2, &received));
+        r.checks_count = 0;
+        status_check_watched(&in, &r);
+        assert_int_equal(r.checks_count, is_known);
+        if (is_known)
+            assert_string_equal(r.checks[0].code, "DISK_LOOP_SATURATED");
+    }
 }
 
 static void disks_that_cannot_migrate_are_named_by_other_nodes(void **state)
@@ -152,6 +174,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_largest_report_fits_and_no_part_of_it_is_accepted),
+        cmocka_unit_test(a_saturated_loop_is_reported_by_other_nodes),
         cmocka_unit_test(disks_that_cannot_migrate_are_named_by_other_nodes),
         cmocka_unit_test(blocked_defragmentation_is_one_check_that_puts_space_first),
         cmocka_unit_test(the_advice_for_strained_volumes_suits_the_worst_of_them),

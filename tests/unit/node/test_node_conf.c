@@ -99,6 +99,37 @@ static void values_are_taken_as_people_type_them(void **state)
     place_close(&p);
 }
 
+static void disks_have_a_number_of_loops_or_one_each(void **state)
+{
+    static const struct {
+        const char *file;
+        int result;
+        uint32_t loops;
+    } cases[] = {
+        {"[node]\ndisk_loops = auto\n", 0, 0},      {"[node]\ndisk_loops = 3\n", 0, 3},
+        {"[node]\ndisk_loops = per-disk\n", 0, 64}, {"[node]\ndisk_loops = 0\n", -1, 0},
+        {"[node]\ndisk_loops = 65\n", -1, 0},
+    };
+    struct node_conf conf;
+    struct problem problem;
+    struct place p;
+    (void)state;
+
+    place_open(&p);
+    unsetenv("SKERRY_DISK_LOOPS");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        place_write(&p, "node.conf", cases[i].file);
+        assert_int_equal(read_conf(&p, &conf, &problem), cases[i].result);
+        assert_int_equal(conf.disk_loops, cases[i].loops);
+    }
+    place_write(&p, "node.conf", cases[1].file);
+    setenv("SKERRY_DISK_LOOPS", "1", 1);
+    assert_int_equal(read_conf(&p, &conf, &problem), 0);
+    assert_int_equal(conf.disk_loops, 1);
+    unsetenv("SKERRY_DISK_LOOPS");
+    place_close(&p);
+}
+
 static void thread_counts_have_limits_and_the_environment_wins(void **state)
 {
     static const char *const bad[] = {"[node]\nloops = 0\n", "[node]\nloops = 17\n",
@@ -162,6 +193,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_comment_switches_nothing_off),
         cmocka_unit_test(values_are_taken_as_people_type_them),
+        cmocka_unit_test(disks_have_a_number_of_loops_or_one_each),
         cmocka_unit_test(thread_counts_have_limits_and_the_environment_wins),
         cmocka_unit_test(a_port_that_the_file_no_longer_names_is_the_usual_one),
     };
