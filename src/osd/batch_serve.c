@@ -7,6 +7,7 @@
 #include "osd/internal.h"
 #include "osd/member.h"
 #include "osd/wire.h"
+#include "store/prefetch.h"
 
 /*
  * The member's side of a batch. Its parts go through osd_handle() in order, and in one step, so
@@ -128,6 +129,20 @@ void osd_batch_part_end(struct rpc_request *part, int status)
     loop_wake(s->osd->loop, &s->task);
 }
 
+static void served_prefetch(const struct served *s, const struct wire_batch *m)
+{
+    struct store_hint hints[COUNT_OF(m->parts)];
+    uint32_t count = 0;
+
+    for (const struct wire_batch_part *part = m->parts; part < m->parts + m->count; part++) {
+        struct wire_sub_write w;
+        if (wire_sub_write_decode((struct slice){part->body, part->body_len}, &w, NULL))
+            hints[count++] = (struct store_hint){w.id, part->pg, w.client};
+    }
+    if (count > 0)
+        store_prefetch(s->osd->store, hints, count);
+}
+
 static void served_start(struct served *s, const struct wire_batch *m)
 {
     uint8_t *data = s->req->data;
@@ -174,6 +189,7 @@ void osd_batch_handle(struct osd *o, struct rpc_request *req)
     s->results.number = m.number;
     s->results.count = (uint16_t)m.count;
     all->parts += m.count;
+    served_prefetch(s, &m);
     served_start(s, &m);
 }
 

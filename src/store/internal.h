@@ -488,6 +488,7 @@ static inline bool object_is_hidden(const struct store *s, const struct object *
 }
 
 struct object *object_find(struct store *s, const struct store_id *id); /* also hidden ones */
+const struct object *object_first_in_bucket(struct store *s, const struct store_id *id);
 struct object *object_get(struct store *s, const struct store_id *id,
                           uint64_t pg); /* made hidden */
 /* Goes through the resident layers of an object, hidden ones too. Begin with `after` NULL. */
@@ -609,6 +610,8 @@ static inline uint32_t bitmap_next(const uint64_t words[STORE_BLOCKS_MAX / 64], 
 /* dedup.c */
 struct dedup *dedup_add(struct store *s, struct object *o, const struct store_dedup *d);
 struct dedup *dedup_find_in(struct store *s, const struct object *o, uint64_t client, uint64_t seq);
+/* The next record that the client's floor would drop; NULL: it has none. */
+const struct dedup *dedup_oldest(struct store *s, uint64_t pg, uint64_t client);
 void dedup_undo(struct store *s, struct object *o, uint64_t client, uint64_t seq);
 void dedup_drop_above(struct store *s, struct object *o, uint64_t above, bool all);
 void dedup_drop_version(struct store *s, struct object *o, uint64_t version);
@@ -635,6 +638,9 @@ void write_data_done(struct store_write *w);
 void write_finish(struct store *s, struct store_write *w, int result); /* it is off all lists */
 void writes_fail_all(struct store *s);
 void writes_finish(struct store *s); /* calls done(); last */
+
+/* prefetch.c: writes that have waited are no longer in the CPU's caches */
+void writes_prefetch(struct store_write *const *writes, uint32_t count);
 
 /* read.c */
 void reads_unblock(struct store *s);

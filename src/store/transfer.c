@@ -119,6 +119,7 @@ void transfer_write_done(struct loop_op *op)
 
     if (op->result < 0)
         store_fail(s, (int)op->result, "write of data");
+    writes_prefetch(t->writes, t->writes_count);
     for (uint32_t i = 0; i < t->writes_count; i++) {
         struct store_write *w = t->writes[i];
         w->data_ops--;

@@ -103,6 +103,13 @@ struct dedup *dedup_find_in(struct store *s, const struct object *o, uint64_t cl
     return client_record(client_find(s, object_pg(s, o), client), seq, o);
 }
 
+const struct dedup *dedup_oldest(struct store *s, uint64_t pg, uint64_t client)
+{
+    const struct dedup_client *c = client_find(s, pg, client);
+
+    return c != NULL ? dedup_at(c->dedups.next) : NULL;
+}
+
 struct dedup *dedup_add(struct store *s, struct object *o, const struct store_dedup *add)
 {
     struct dedup_client *c = client_get(s, object_pg(s, o), add->client);

@@ -121,6 +121,11 @@ struct object *object_find(struct store *s, const struct store_id *id)
     return o != NULL && o->state != OBJECT_SHADOW ? o : NULL;
 }
 
+const struct object *object_first_in_bucket(struct store *s, const struct store_id *id)
+{
+    return object_at(s, *object_bucket(s, id));
+}
+
 bool index_hides(struct store *s, const struct store_id *id)
 {
     const struct object *o = table_find(s, id);

@@ -732,6 +732,14 @@ static bool compose_must_wait(const struct store *s, const struct object *o, con
     return !list_empty(&x->in_wanted);
 }
 
+static void compose_prefetch_next(const struct store *s, const struct store_write *w)
+{
+    if (w->queue_link.next == &s->queue)
+        return;
+    struct store_write *next = container_of(w->queue_link.next, struct store_write, queue_link);
+    writes_prefetch(&next, 1);
+}
+
 /* Composes all but `leave` of the queued writes. Objects that cleaning wants wait for it: their
  * writes go with the copy. */
 static void compose_queue(struct composer *c, uint32_t leave)
@@ -744,6 +752,7 @@ static void compose_queue(struct composer *c, uint32_t leave)
         struct store_write *w = container_of(s->queue.next, struct store_write, queue_link);
         struct object *o = w->object;
         struct work *x = object_work(s, o);
+        compose_prefetch_next(s, w);
         if (c->b->count >= BLOCKS_BEFORE_RUN && ring_run_is_due(s))
             break;
         if (compose_must_wait(s, o, x)) {

@@ -10,6 +10,7 @@
 
 #include "osd/object_id.h"
 #include "osd/pg.h"
+#include "store/prefetch.h"
 
 static struct mock_pages {
     struct loop *loop;
@@ -134,6 +135,13 @@ bool store_may_miss(const struct store *s)
 {
     (void)s;
     return pages.is_cold || pages.unknown != 0;
+}
+
+void store_prefetch(struct store *s, const struct store_hint *hints, uint32_t count)
+{
+    (void)s;
+    (void)hints;
+    (void)count;
 }
 
 bool store_is_unknown(struct store *s, const struct store_id *id)

@@ -2,6 +2,8 @@
 
 #include "test_store_world.h"
 
+#include "store/prefetch.h"
+
 /* Where world_pg() puts the objects of image 1. */
 enum { ODD_PG, EVEN_PG };
 
@@ -723,6 +725,34 @@ static void a_lone_write_goes_to_the_device_in_its_own_turn(void **state)
     world_deinit(&w);
 }
 
+/* Objects with data, without any, and not there at all; clients with records and without. */
+static void hints_may_name_anything_and_change_nothing(void **state)
+{
+    struct world w;
+    struct store_hint hints[40];
+    (void)state;
+
+    world_init(&w, 15);
+    struct op *op = op_new(&w);
+    for (uint64_t object = 1; object <= 2; object++) {
+        op_prepare_range(op, object == 1 ? STORE_WRITE : STORE_DELETE, object, object, 0,
+                         object == 1 ? STORE_BLOCKS_MAX : 0, 100);
+        op->w.client = 9;
+        op->w.seq = object;
+        assert_int_equal(op_run(op), 0);
+    }
+    op_free(op);
+    for (uint64_t i = 0; i < COUNT_OF(hints); i++)
+        hints[i] = (struct store_hint){{1, i % 5}, i % 3, i % 2 * 9};
+    const struct store_status before = world_status(&w);
+    store_prefetch(w.store, hints, COUNT_OF(hints));
+    assert_int_equal(world_status(&w).index_bytes, before.index_bytes);
+    assert_int_equal(world_status(&w).dedups, 2);
+    assert_false(exists(&w, 3));
+    expect_block(&w, 1, 7, 107);
+    world_deinit(&w);
+}
+
 /* ---- A bad disk ---- */
 
 static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
@@ -1277,6 +1307,7 @@ int main(void)
         cmocka_unit_test(a_read_waits_for_data_that_is_on_its_way),
         cmocka_unit_test(the_writes_of_one_turn_go_to_the_device_together),
         cmocka_unit_test(a_lone_write_goes_to_the_device_in_its_own_turn),
+        cmocka_unit_test(hints_may_name_anything_and_change_nothing),
         cmocka_unit_test(a_flipped_bit_is_named_and_never_returned),
         cmocka_unit_test(a_misdirected_write_is_found_by_the_next_read),
         cmocka_unit_test(a_failed_read_is_an_error_of_that_read),
