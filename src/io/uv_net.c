@@ -276,9 +276,10 @@ void luv_connect(struct loop *l, struct loop_op *op, const struct loop_addr *fro
         os_finish(os_loop(l), op, fd);
         return;
     }
+    /* Only connect() gives the socket the address by which os_conn_new() recognizes a local peer. */
+    int err = connect(fd, (struct sockaddr *)&s->addr, addr_len) == 0 ? 0 : -errno;
     struct os_conn *c = os_conn_new(os_loop(l), fd, &s->addr);
     c->send = op;
-    int err = connect(fd, (struct sockaddr *)&s->addr, addr_len) == 0 ? 0 : -errno;
     if (err == 0 || err == -EINPROGRESS || err == -EINTR)
         err = conn_wait(c, UV_WRITABLE); /* one way for all */
     if (err != 0)

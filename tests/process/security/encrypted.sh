@@ -68,8 +68,9 @@ all_encrypt() {
     local k
     for k in 1 2 3; do until_true 60 test -e "$dir/n$k/encrypted" || fail "node $k does not encrypt"; done
 }
-tool_works() {
-    in_space 1 timeout 60 "$new" --dir "$dir/n1" bench vm --ops 200 >"$dir/bench.out" 2>&1 ||
+# shellcheck disable=SC2120 # overhear passes the wrapper
+tool_works() { # [WRAPPER...]
+    in_space 1 timeout 60 "$@" "$new" --dir "$dir/n1" bench vm --ops 200 >"$dir/bench.out" 2>&1 ||
         { cat "$dir/bench.out" >&2; fail "a tool does not reach the other nodes"; }
 }
 
@@ -112,7 +113,7 @@ new_host_encrypts() {
 
 # ---- Within a host ----
 
-tool_is_heard() { overhear tool_works && heard ".nodes | length == 1 and all(.packets > 50 and $1)"; }
+tool_is_heard() { overhear tool_works "${@:2}" && heard ".nodes | length == 1 and all(.packets > 50 and $1)"; }
 own_host() {
     local listener_space=1
     cluster_net 1
@@ -123,6 +124,7 @@ own_host() {
     cli 1 image create vm 64M >/dev/null
     tool_works
     until_true 30 tool_is_heard '.frames > 0' || fail "a tool encrypts to its own node"
+    until_true 10 tool_is_heard '.frames > 0' python3 "$here/../common/no_io_uring.py" || fail "with libuv, a tool encrypts to its own node"
     printf '[net]\ntls = always\n' >"$dir/n1/node.conf"
     stop_node 1
     back 1
