@@ -67,7 +67,7 @@ static const struct {
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
     [KNOB_DEFRAG] = {"defrag", 0, 2,
                      "each disk moves all its objects, again and again; 2: those that are read"},
-    [KNOB_BUSY] = {"busy", 0, 1, "disks are HDDs that get overloaded, and copy one PG at a time"},
+    [KNOB_BUSY] = {"busy", 0, 1, "overloaded HDDs that copy one PG at a time, on slow loops"},
     [KNOB_CODED] = {"coded", 0, CODED_KINDS - 1,
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1, 5 3+2 "
                     "as if it were wide"},

@@ -479,11 +479,26 @@ static bool fault_begin_numbered(struct run *r, uint32_t number, uint64_t num, u
     return true;
 }
 
+/* A simulated turn takes microseconds. Only behind a long one do requests pile up, and form batches. */
+static void loops_fall_behind(struct run *r)
+{
+    enum { TURN_MS_MAX = 12 };
+
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        const struct cluster_osd *o = &r->cluster.osds[i];
+        const uint64_t draw = mix64(r->result->seed ^ ((uint64_t)r->fault_step << 8 | i));
+        if (o->object != NULL && !sim_loop_is_dead(o->loop))
+            sim_loop_hold(o->loop, draw % (TURN_MS_MAX * NS_PER_MS));
+    }
+}
+
 static void faults_begin_some(struct run *r)
 {
     uint32_t more = r->bursting ? 3 : 1; /* best while much is in flight */
     uint32_t number = FAULT_FIRST + FAULTS_AT_ONCE * r->fault_step++;
 
+    if (r->has_busy_disks)
+        loops_fall_behind(r);
     if (!fault_begin_numbered(r, number, more * STEP_MS, r->fault_gap_ms) &&
         !r->options->listed_only)
         return;
