@@ -109,7 +109,7 @@ static void served_step(struct task *task)
         served_answer(s);
     if (s->left_telling != 0)
         return;
-    if (s->left == 0)
+    if (s->req == NULL)
         pool_put(&o->batches.served_pool, s);
     else if (s->is_due)
         served_tell(s);
