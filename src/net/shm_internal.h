@@ -21,15 +21,15 @@ struct shm_conn {
     struct stage under;
     struct task task;
     enum shm_state state;
+    int error;
     bool is_server, is_closed;
     bool is_over; /* the peer has ended the TCP connection */
-    int error;
     struct stage_wanted receive, send;
 
     /* On `under`: the setup's messages, and then a receive that awaits the end. */
     struct loop_op op;
-    bool op_busy, op_came, op_sends;
     struct iovec op_iov;
+    bool op_busy, op_came, op_sends;
     uint32_t message_len; /* received so far, or to be sent */
     uint8_t message[HELLO_SIZE + SHM_MESSAGE_SIZE];
     struct shm_setup setup;
@@ -38,13 +38,12 @@ struct shm_conn {
     struct shm_ring in, out;
     struct shm_source source; /* of `send` */
     int64_t sent;
-    uint32_t touched; /* of `out` */
     struct loop_timer trim;
-    bool is_trim_due;
     struct loop_lookout lookout;
-    uint32_t looks; /* in vain */
     struct loop_op watch;
-    bool is_watching;
+    uint32_t touched; /* of `out` */
+    uint32_t looks;   /* in vain */
+    bool is_trim_due, is_watching;
 };
 
 void shm_pipe_init(struct shm_conn *c);

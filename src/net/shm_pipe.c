@@ -131,12 +131,11 @@ static void pipe_look(struct loop_lookout *o, bool is_last)
 {
     struct shm_conn *c = container_of(o, struct shm_conn, lookout);
 
-    if (pipe_is_ready(c))
+    /* A lookout may not stop itself, so the task does that. */
+    if (pipe_is_ready(c) || ++c->looks >= LOOKS_MAX)
         loop_wake(pipe_loop(c), &c->task);
     else if (is_last)
         pipe_ask_for_bell(c);
-    else if (++c->looks >= LOOKS_MAX)
-        loop_wake(pipe_loop(c), &c->task); /* a lookout may not stop itself */
 }
 
 static void pipe_on_bell(struct loop_op *op)

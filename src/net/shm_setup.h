@@ -42,7 +42,8 @@ struct shm_message {
 };
 
 void shm_message_encode(const struct shm_message *m, uint8_t bytes[SHM_MESSAGE_SIZE]);
-int shm_message_decode(const uint8_t bytes[SHM_MESSAGE_SIZE], struct shm_message *out); /* -EPROTO */
+int shm_message_decode(const uint8_t bytes[SHM_MESSAGE_SIZE],
+                       struct shm_message *out); /* -EPROTO */
 
 struct shm_setup {
     struct shm_message last; /* that was received, or is to be sent */

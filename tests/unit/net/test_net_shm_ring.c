@@ -78,7 +78,8 @@ static int64_t write_some(uint32_t reach)
 static int64_t read_some(void)
 {
     uint8_t buf[SEND_MAX];
-    const size_t len = 1 + prng_below(&reader.prng, prng_chance(&reader.prng, 1, 4) ? SEND_MAX : 40);
+    const size_t len =
+        1 + prng_below(&reader.prng, prng_chance(&reader.prng, 1, 4) ? SEND_MAX : 40);
     const int64_t count = shm_ring_read(&reader.ring, buf, len);
 
     check(count >= 0 && (size_t)count <= len);
