@@ -59,6 +59,7 @@ struct tls_conn {
     struct tls_records_config keys; /* collected during the handshake, and wiped at its end */
     char *key_name;                 /* see stage_key_name(); once the session is freed */
     bool wants_short_records;       /* the client does, and only GnuTLS knows how short */
+    bool has_send_secret, has_receive_secret; /* in `keys` */
     struct loop *loop;
     struct loop_conn *conn; /* NULL: closed */
     struct task task;

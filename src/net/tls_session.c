@@ -73,6 +73,8 @@ static int on_secret(gnutls_session_t session, gnutls_record_encryption_level_t 
     if (level != GNUTLS_ENCRYPTION_LEVEL_APPLICATION || c->state != TLS_SHAKING ||
         size > TLS_SECRET_MAX)
         return 0;
+    c->has_receive_secret |= receive != NULL;
+    c->has_send_secret |= send != NULL;
     if (receive != NULL)
         memcpy(c->keys.receive.secret, receive, size);
     if (send != NULL)
@@ -116,15 +118,21 @@ static bool session_sequence(gnutls_session_t session, bool is_read, uint64_t *o
     return error == 0;
 }
 
+/* A missing secret would be all zeros, and two of our own peers would not even notice. */
+static bool session_can_hand_over(const struct tls_conn *c)
+{
+    return c->tls->records_bytes_max > 0 && c->has_send_secret && c->has_receive_secret &&
+           gnutls_protocol_get_version(c->session) == GNUTLS_TLS1_3 && !c->wants_short_records &&
+           gnutls_record_check_pending(c->session) == 0;
+}
+
 /* GnuTLS pulls no byte beyond the record that it needs, so what has followed the handshake is still in `in`. */
 void tls_session_hand_over(struct tls_conn *c)
 {
     c->keys.cipher = gnutls_cipher_get(c->session);
     c->keys.is_server = c->is_server;
     c->keys.key_bytes_max = c->tls->records_bytes_max;
-    if (c->keys.key_bytes_max > 0 && gnutls_protocol_get_version(c->session) == GNUTLS_TLS1_3 &&
-        !c->wants_short_records && gnutls_record_check_pending(c->session) == 0 &&
-        session_sequence(c->session, false, &c->keys.send.sequence) &&
+    if (session_can_hand_over(c) && session_sequence(c->session, false, &c->keys.send.sequence) &&
         session_sequence(c->session, true, &c->keys.receive.sequence))
         c->records = tls_records_create(&c->keys);
     explicit_bzero(&c->keys, sizeof(c->keys));

@@ -396,6 +396,16 @@ static void a_record_that_is_cut_short_gives_no_data(void **state)
     world_close();
 }
 
+static void no_record_is_sealed_with_a_secret_that_gnutls_has_not_given(void **state)
+{
+    (void)state;
+    world_open(1, TLS13("AES-128-GCM"), false);
+    gnutls_handshake_set_secret_function(w.stage.tls->session, NULL);
+    exchange_streams();
+    assert_null(w.stage.tls->records);
+    world_close();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -405,6 +415,7 @@ int main(void)
         cmocka_unit_test(a_damaged_record_ends_the_connection_after_the_data_before_it),
         cmocka_unit_test(an_alert_tells_a_refusal_from_damage),
         cmocka_unit_test(a_record_that_is_cut_short_gives_no_data),
+        cmocka_unit_test(no_record_is_sealed_with_a_secret_that_gnutls_has_not_given),
     };
 
     for (size_t i = 0; i < STREAM; i++) /* with runs of zeros, which look like padding */
