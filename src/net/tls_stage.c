@@ -370,6 +370,8 @@ static void tls_step(struct task *task)
     }
     if (c->state == TLS_SHAKING && c->error == 0)
         tls_shake(c);
+    if (c->state == TLS_LEAVING)
+        tls_flush(c); /* the handshake's end may have waited for an earlier send */
     if (c->state == TLS_LEAVING && !c->tx_busy)
         c->state = TLS_OPEN; /* only now it can be moved */
     if (c->state == TLS_OPEN && c->send != NULL && c->error == 0)

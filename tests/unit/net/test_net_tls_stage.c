@@ -195,17 +195,22 @@ static void world_close(void)
     sim_destroy(w.sim);
 }
 
-/* A receive is left in flight. A client's Finished is not sent yet, so that its data can arrive with it. */
-static void shake(void)
+static void peer_shake(void)
 {
     int result = GNUTLS_E_AGAIN;
 
-    stage_recv(&w.stage, transfer_begin(&w.receive), received, draw_size(STREAM));
     for (int i = 0; i < TURNS_MAX && result == GNUTLS_E_AGAIN; i++) {
         turn();
         result = gnutls_handshake(w.peer);
     }
     assert_int_equal(result, 0);
+}
+
+/* A receive is left in flight. A client's Finished is not sent yet, so that its data can arrive with it. */
+static void shake(void)
+{
+    stage_recv(&w.stage, transfer_begin(&w.receive), received, draw_size(STREAM));
+    peer_shake();
 }
 
 static void owner_step(void)
@@ -406,6 +411,30 @@ static void no_record_is_sealed_with_a_secret_that_gnutls_has_not_given(void **s
     world_close();
 }
 
+static void on_withheld(struct loop_op *op)
+{
+    (void)op;
+}
+
+static void the_handshake_is_all_sent_though_an_earlier_send_completes_late(void **state)
+{
+    (void)state;
+    world_open(1, TLS13("AES-128-GCM"), false);
+    struct tls_conn *c = w.stage.tls;
+    void (*const on_sent)(struct loop_op *) = c->tx.done;
+    c->tx.done = on_withheld;
+    stage_recv(&w.stage, transfer_begin(&w.receive), received, STREAM);
+    while (c->state == TLS_SHAKING) {
+        turn();
+        assert_int_equal(gnutls_handshake(w.peer), GNUTLS_E_AGAIN);
+        assert_int_equal(c->error, 0);
+    }
+    c->tx.done = on_sent;
+    on_sent(&c->tx);
+    peer_shake();
+    world_close();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +445,7 @@ int main(void)
         cmocka_unit_test(an_alert_tells_a_refusal_from_damage),
         cmocka_unit_test(a_record_that_is_cut_short_gives_no_data),
         cmocka_unit_test(no_record_is_sealed_with_a_secret_that_gnutls_has_not_given),
+        cmocka_unit_test(the_handshake_is_all_sent_though_an_earlier_send_completes_late),
     };
 
     for (size_t i = 0; i < STREAM; i++) /* with runs of zeros, which look like padding */
