@@ -117,6 +117,15 @@ static int errno_of(ssize_t error)
                : -EPIPE;
 }
 
+/* A client learns only after its handshake that it is refused. A complaint about a damaged record is no refusal. */
+static int errno_of_alert(gnutls_alert_description_t alert)
+{
+    return alert == GNUTLS_A_BAD_RECORD_MAC || alert == GNUTLS_A_RECORD_OVERFLOW ||
+                   alert == GNUTLS_A_UNEXPECTED_MESSAGE
+               ? -EPIPE
+               : -EACCES;
+}
+
 /* ---- What the owner waits for ends ---- */
 
 static void tls_end(struct loop_op **slot, int64_t result)
@@ -279,21 +288,14 @@ static void tls_read_by_session(struct tls_conn *c)
     tls_flush(c); /* an answer of the protocol itself */
     const bool has_ended = result == 0 || (result == GNUTLS_E_PREMATURE_TERMINATION && c->is_over);
     c->is_over |= has_ended; /* the next receive must not wait for the socket, nor after an error */
-    if (result < 0 && !has_ended && !is_again(result))
+    if (result == GNUTLS_E_FATAL_ALERT_RECEIVED)
+        c->error = errno_of_alert(gnutls_alert_get(c->session));
+    else if (result < 0 && !has_ended && !is_again(result))
         c->error = errno_of(result);
     if (have > 0 || has_ended)
         tls_end(&c->receive, (int64_t)have);
     else
         tls_fill(c);
-}
-
-/* As errno_of(), but a peer that complains of a damaged record has not refused our certificate. */
-static int errno_of_outcome(struct tls_outcome o)
-{
-    return o.state == TLS_ALERTED && o.alert != GNUTLS_A_BAD_RECORD_MAC &&
-                   o.alert != GNUTLS_A_RECORD_OVERFLOW && o.alert != GNUTLS_A_UNEXPECTED_MESSAGE
-               ? -EACCES
-               : -EPIPE;
 }
 
 static void tls_read_records(struct tls_conn *c)
@@ -309,8 +311,10 @@ static void tls_read_records(struct tls_conn *c)
             (uint32_t)tls_records_seal_alert(c->records, tls_out_reserve(c, TLS_SEAL_EXTRA));
         tls_flush(c);
     }
-    if (outcome.state == TLS_BROKEN || outcome.state == TLS_ALERTED)
-        c->error = errno_of_outcome(outcome);
+    if (outcome.state == TLS_BROKEN)
+        c->error = -EPIPE;
+    else if (outcome.state == TLS_ALERTED)
+        c->error = errno_of_alert(outcome.alert);
     if (have > 0 || (c->error == 0 && (outcome.state == TLS_CLOSED || c->is_over)))
         tls_end(&c->receive, (int64_t)have);
     else

@@ -367,9 +367,9 @@ static void a_damaged_record_ends_the_connection_after_the_data_before_it(void *
     }
 }
 
-static int64_t receive_alert(gnutls_alert_description_t alert)
+static int64_t receive_alert(const char *priority, gnutls_alert_description_t alert)
 {
-    world_open(1, TLS13("AES-128-GCM"), false);
+    world_open(1, priority, false);
     shake();
     assert_int_equal(gnutls_alert_send(w.peer, GNUTLS_AL_FATAL, alert), 0);
     const int64_t result = receive();
@@ -379,10 +379,13 @@ static int64_t receive_alert(gnutls_alert_description_t alert)
 
 static void an_alert_tells_a_refusal_from_damage(void **state)
 {
+    static const char *const priorities[] = {TLS13("AES-128-GCM"), TLS13("AES-128-CCM")};
+
     (void)state;
-    assert_int_equal(receive_alert(GNUTLS_A_BAD_CERTIFICATE), -EACCES);
-    if (!gcry_fips_mode_active())
-        assert_int_equal(receive_alert(GNUTLS_A_BAD_RECORD_MAC), -EPIPE);
+    for (size_t i = 0; i < COUNT_OF(priorities); i++) {
+        assert_int_equal(receive_alert(priorities[i], GNUTLS_A_BAD_CERTIFICATE), -EACCES);
+        assert_int_equal(receive_alert(priorities[i], GNUTLS_A_BAD_RECORD_MAC), -EPIPE);
+    }
 }
 
 static void a_record_that_is_cut_short_gives_no_data(void **state)
