@@ -115,6 +115,15 @@ static void shm_step_closed(struct shm_conn *c)
     shm_free(c);
 }
 
+/* After the peer's end, an open pipe ends the receive itself, once its ring is empty. */
+static void shm_end_ops(struct shm_conn *c)
+{
+    loop_lookout_stop(&c->lookout);
+    if (c->error != 0 || c->state != SHM_OPEN)
+        stage_wanted_end(&c->receive, c->error);
+    stage_wanted_end(&c->send, c->error != 0 ? c->error : -EPIPE);
+}
+
 static void shm_step(struct task *task)
 {
     struct shm_conn *c = container_of(task, struct shm_conn, task);
@@ -129,13 +138,12 @@ static void shm_step(struct task *task)
         shm_step_setup(c);
     if (c->state == SHM_OPEN && c->error == 0)
         shm_pipe_step(c);
-    if (c->error != 0 || c->is_over) {
-        loop_lookout_stop(&c->lookout);
-        stage_wanted_end(&c->receive, c->error);
-        stage_wanted_end(&c->send, c->error != 0 ? c->error : -EPIPE);
-    } else if (c->state == SHM_OPEN) {
+    if (c->is_closed) /* by an op's done() */
+        return;
+    if (c->error != 0 || c->is_over)
+        shm_end_ops(c);
+    else if (c->state == SHM_OPEN)
         shm_pipe_await(c);
-    }
 }
 
 /* ---- The stage ---- */

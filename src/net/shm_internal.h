@@ -48,7 +48,7 @@ struct shm_conn {
 
 void shm_pipe_init(struct shm_conn *c);
 void shm_pipe_open(struct shm_conn *c);
-void shm_pipe_step(struct shm_conn *c);
+void shm_pipe_step(struct shm_conn *c); /* the owner may close the stage meanwhile */
 /* Arranges for the task to run when one of the owner's ops can continue. */
 void shm_pipe_await(struct shm_conn *c);
 void shm_pipe_close(struct shm_conn *c); /* `watch` may still come back */

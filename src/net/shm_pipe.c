@@ -93,22 +93,24 @@ static void pipe_send(struct shm_conn *c)
         stage_wanted_end(&c->send, c->sent);
 }
 
+/* As with a socket, what the peer has sent before its end is still received. */
 static void pipe_receive(struct shm_conn *c)
 {
-    const int64_t count = shm_ring_read(&c->in, c->receive.buf, c->receive.len);
+    const int64_t count = !c->is_over || RULE(shm_is_drained)
+                              ? shm_ring_read(&c->in, c->receive.buf, c->receive.len)
+                              : 0;
 
-    if (pipe_accept(c, &c->in, count))
+    if (pipe_accept(c, &c->in, count) || (count == 0 && c->is_over))
         stage_wanted_end(&c->receive, count);
 }
 
-/* As with a socket, what the peer has sent before its end is still received. */
 void shm_pipe_step(struct shm_conn *c)
 {
     if (c->is_trim_due)
         pipe_trim(c);
     if (c->send.op != NULL && !c->is_over)
         pipe_send(c);
-    if (c->receive.op != NULL && c->error == 0 && (!c->is_over || RULE(shm_is_drained)))
+    if (c->receive.op != NULL && c->error == 0 && !c->is_closed)
         pipe_receive(c);
 }
 

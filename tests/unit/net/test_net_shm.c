@@ -30,6 +30,7 @@ struct side {
     struct iovec iov;
     size_t sent, received;
     size_t send_until, receive_until; /* so far, done() starts the next op */
+    bool closes_when_done;
     uint8_t buf[STREAM];
 };
 
@@ -79,6 +80,8 @@ static void on_sent(struct loop_op *op)
     struct side *s = container_of(op, struct side, send);
 
     s->sent += (size_t)MAX(op->result, 0);
+    if (s->closes_when_done)
+        stage_close(&s->stage);
     if (op->result > 0 && s->sent < s->send_until)
         start_send(s, some_of(s->send_until - s->sent));
 }
@@ -88,6 +91,8 @@ static void on_received(struct loop_op *op)
     struct side *s = container_of(op, struct side, receive);
 
     s->received += (size_t)MAX(op->result, 0);
+    if (s->closes_when_done)
+        stage_close(&s->stage);
     if (prng_chance(sim_prng(sim), 1, 8))
         sim_loop_hold(s->loop, prng_below(sim_prng(sim), 200000));
     if (op->result > 0 && s->received < s->receive_until)
@@ -229,7 +234,7 @@ static void what_a_client_has_sent_before_its_end_is_received(void **state)
     stage_close(&client.stage);
     run(10 * MS);
     node.receive_until = STREAM;
-    start_receive(&node, STREAM);
+    start_receive(&node, 100); /* its done() asks for the rest */
     start_send(&node, 1);
     run(10 * MS);
     assert_int_equal(node.received, 1000);
@@ -282,6 +287,25 @@ static void either_side_may_close_at_any_moment(void **state)
         run(100 * MS);
         assert_true(other->receive.result <= 0);
         assert_true(memcmp(other->buf, stream, other->received) == 0);
+        world_close();
+    }
+}
+
+static void a_close_inside_done_cancels_the_other_op(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        const bool send_ends_first = seed < 2;
+
+        world_open(seed);
+        start_send(&client, 1000);
+        run(10 * MS);
+        node.closes_when_done = true;
+        start_send(&node, send_ends_first ? 1 : STREAM);
+        start_receive(&node, STREAM);
+        run(10 * MS);
+        assert_int_equal(node.send.result, send_ends_first ? 1 : -ECANCELED);
+        assert_int_equal(node.receive.result, send_ends_first ? -ECANCELED : 1000);
         world_close();
     }
 }
@@ -443,6 +467,7 @@ int main(void)
         cmocka_unit_test(a_frozen_client_keeps_no_pages_and_reads_no_zeros),
         cmocka_unit_test(random_bytes_in_the_memory_end_the_connection),
         cmocka_unit_test(either_side_may_close_at_any_moment),
+        cmocka_unit_test(a_close_inside_done_cancels_the_other_op),
         cmocka_unit_test(an_idle_connection_keeps_three_pages),
         cmocka_unit_test(unread_bytes_outlast_the_trimming),
         cmocka_unit_test(beyond_the_budget_a_ring_stays_small_and_works),
