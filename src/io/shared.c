@@ -112,6 +112,8 @@ void shared_bell_silence(int fd)
 
 /* ---- Memory ---- */
 
+enum { SEALS = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL };
+
 /* What the signal's handler knows. A place is free while its length is 0. */
 static struct {
     _Atomic(uintptr_t) start;
@@ -206,16 +208,35 @@ int shared_memory_map(struct shared_memory *m, int fd, uint64_t offset, size_t l
     return 0;
 }
 
-int shared_memory_create(struct shared_memory *m, size_t len, int *out)
+int shared_file_create(const char *name, size_t len)
 {
-    int fd = memfd_create("skerry", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    const int fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
     if (fd < 0)
         return -errno;
-    int error = ftruncate(fd, (off_t)len) == 0 &&
-                        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0
-                    ? shared_memory_map(m, fd, 0, len)
-                    : -errno;
+    if (ftruncate(fd, (off_t)len) == 0 && fcntl(fd, F_ADD_SEALS, SEALS) == 0)
+        return fd;
+    const int error = -errno;
+    close(fd);
+    return error;
+}
+
+bool shared_file_is_sealed(int fd, size_t len)
+{
+    const int seals = fcntl(fd, F_GET_SEALS);
+    struct stat st;
+
+    return seals >= 0 && (seals & SEALS) == SEALS && fstat(fd, &st) == 0 &&
+           st.st_size == (off_t)len;
+}
+
+int shared_memory_create(struct shared_memory *m, size_t len, int *out)
+{
+    const int fd = shared_file_create("skerry", len);
+
+    if (fd < 0)
+        return fd;
+    const int error = shared_memory_map(m, fd, 0, len);
     if (error != 0) {
         close(fd);
         return error;

@@ -38,6 +38,10 @@ void shared_bell_silence(int fd); /* it has rung */
 
 /* ---- Memory ---- */
 
+/* Returns the descriptor of `len` zero bytes. It is sealed, so nobody can change its size. */
+int shared_file_create(const char *name, size_t len);
+bool shared_file_is_sealed(int fd, size_t len);
+
 enum { SHARED_MEMORIES_MAX = 256 }; /* of this process */
 
 /*

@@ -1,7 +1,6 @@
 #include "io/shared_pair.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -9,7 +8,6 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -17,8 +15,6 @@
 
 /* The taker's descriptors, in the order in which they are sent. */
 enum { FD_MEMORY, FD_OWN_BELL, FD_OTHER_BELL, FDS };
-
-enum { SEALS = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL };
 
 /* ---- Mailboxes ---- */
 
@@ -136,20 +132,9 @@ void shared_pair_silence(const struct shared_pair *p)
 
 /* ---- Memory ---- */
 
-static int memory_create(int *fd, size_t len)
-{
-    if ((*fd = memfd_create("skerry-rings", MFD_CLOEXEC | MFD_ALLOW_SEALING)) < 0 ||
-        ftruncate(*fd, (off_t)len) != 0 || fcntl(*fd, F_ADD_SEALS, SEALS) != 0)
-        return -errno;
-    return 0;
-}
-
 static int memory_map(struct shared_pair *p, int fd)
 {
-    const int seals = fcntl(fd, F_GET_SEALS);
-    struct stat st;
-
-    if (seals < 0 || (seals & SEALS) != SEALS || fstat(fd, &st) != 0 || st.st_size != (off_t)p->len)
+    if (!shared_file_is_sealed(fd, p->len))
         return -EPROTO;
     void *base = mmap(NULL, p->len, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (base == MAP_FAILED)
@@ -188,8 +173,8 @@ int shared_pair_make(struct shared_pair *p, size_t len, int mailbox,
     int error = mailbox_connect(mailbox, taker);
 
     *p = (struct shared_pair){.len = len, .own_bell = -1, .other_bell = -1};
-    if (error == 0)
-        error = memory_create(&fds[FD_MEMORY], len);
+    if (error == 0 && (fds[FD_MEMORY] = shared_file_create("skerry-rings", len)) < 0)
+        error = fds[FD_MEMORY];
     if (error == 0)
         error = memory_map(p, fds[FD_MEMORY]);
     if (error == 0)
