@@ -10,10 +10,14 @@
  *   O_NONBLOCK on such a one, and make the maker wait.
  * - The maker's mailbox accepts nothing. Closing a descriptor that a stranger has sent may block.
  *
+ * Two locks of the kernel remain shared: the memory's, which shared_pair_discard() takes, and that of the
+ * taker's epoll, which closing its eventfd takes. A taker that is stopped holds neither. But one can hold
+ * them on purpose, by a system call whose buffer lies in a FUSE file that never answers.
+ *
  * The taker's mailbox accepts only what the maker's sends. The names of mailboxes are random, but no
  * secret once they are open.
  *
- * Threading: any thread, one at a time for each struct. Nothing here blocks. Errors are -errno.
+ * Threading: any thread, one at a time for each struct. Nothing else blocks. Errors are -errno.
  */
 
 #ifndef IO_SHARED_PAIR_H
