@@ -727,17 +727,27 @@ void osd_peers_grow(struct osd *o, uint32_t id)
     o->peers_count = count;
 }
 
+static const struct map_osd *osd_row_of(const struct osd *o, net_endpoint e)
+{
+    return o->map != NULL && net_endpoint_kind(e) == NET_OSD
+               ? map_osd(o->map, (uint32_t)net_endpoint_id(e))
+               : NULL;
+}
+
+uint32_t osd_node_of(void *osd, net_endpoint e)
+{
+    const struct map_osd *row = osd_row_of(osd, e);
+
+    return row != NULL ? row->node : 0;
+}
+
 /* The answer is by one map: the address, and the incarnation that was registered there. */
 int osd_resolve(void *osd, net_endpoint e, struct loop_addr *out)
 {
     struct osd *o = osd;
-    const struct map_osd *row = NULL;
-    const struct map_node *node = NULL;
+    const struct map_osd *row = osd_row_of(o, e);
+    const struct map_node *node = row != NULL ? map_node(o->map, row->node) : NULL;
 
-    if (o->map != NULL && net_endpoint_kind(e) == NET_OSD)
-        row = map_osd(o->map, (uint32_t)net_endpoint_id(e));
-    if (row != NULL)
-        node = map_node(o->map, row->node);
     if (node == NULL)
         return -ENOENT;
     osd_peer(o, row->id)->incarnation = row->incarnation;

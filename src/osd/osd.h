@@ -95,6 +95,7 @@ bool osd_is_over(struct osd *o);
 
 void osd_handle(void *osd, struct rpc_request *req);
 int osd_resolve(void *osd, net_endpoint e, struct loop_addr *out);
+uint32_t osd_node_of(void *osd, net_endpoint e);
 void osd_peer_lost(void *osd, net_endpoint e, uint32_t incarnation, int why);
 
 /* Stop in order: serve nothing from now on, and give leases back. `done_msg` is posted to `to` when

@@ -32,6 +32,12 @@ static int osd_net_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
     return o->osd != NULL ? osd_resolve(o->osd, peer, out) : -ENOENT;
 }
 
+static uint32_t osd_net_node_of(void *arg, net_endpoint peer)
+{
+    struct node_osd *o = arg;
+    return o->osd != NULL ? osd_node_of(o->osd, peer) : 0;
+}
+
 static void osd_net_handle(void *arg, struct rpc_request *req)
 {
     struct node_osd *o = arg;
@@ -229,6 +235,7 @@ static int osd_make_net_on_loop(void *arg)
                              .identity = n->net_identity,
                              .self = net_endpoint_make(NET_OSD, o->id),
                              .resolve = osd_net_resolve,
+                             .node_of = osd_net_node_of,
                              .handle = osd_net_handle,
                              .peer_lost = osd_net_peer_lost,
                              .sibling = o->loop->nets[0],

@@ -117,6 +117,13 @@ static int node_osd_resolve(void *arg, net_endpoint e, struct loop_addr *out)
     return o->object != NULL ? osd_resolve(o->object, e, out) : -ENOENT;
 }
 
+static uint32_t node_osd_node_of(void *arg, net_endpoint e)
+{
+    struct cluster_osd *o = arg;
+
+    return o->object != NULL ? osd_node_of(o->object, e) : 0;
+}
+
 static void node_osd_handle(void *arg, struct rpc_request *req)
 {
     struct cluster_osd *o = arg;
@@ -325,6 +332,7 @@ void cluster_open_osd(struct cluster_osd *o)
         .self = net_endpoint_make(NET_OSD, o->id),
         .sibling = osd_sibling(o),
         .resolve = node_osd_resolve,
+        .node_of = node_osd_node_of,
         .handle = node_osd_handle,
         .peer_lost = node_osd_peer_lost,
         .arg = o,
