@@ -140,7 +140,7 @@ static enum lending acceptor_lending(const struct net_acceptor *a, const struct 
     bool hangs = false;
 
     for (const struct slot *s = a->slots; s < a->slots + a->slots_count; s++) {
-        if (s->state != SLOT_LENT || s->arrival.net != to)
+        if (s->state != SLOT_LENT || net_loop(s->arrival.net) != net_loop(to))
             continue;
         lent++;
         hangs = hangs || now - s->lent_ns > LENT_MS * NS_PER_MS;
@@ -213,7 +213,7 @@ static void slot_route(struct slot *s)
     struct net_acceptor *a = s->acceptor;
     struct net *n = a->config.route(a->config.arg, s->shake.hello.target);
     bool is_bare = stage_is_bare(&s->shake.stage, a->config.identity.tls);
-    const enum lending lending = acceptor_lending(a, n);
+    const enum lending lending = n != NULL ? acceptor_lending(a, n) : LEND_NOT;
     const enum hello_verdict trust = trust_judge_client(&s->shake);
     const bool is_older = s->shake.hello.version < net_oldest_of(&a->config.identity);
     enum hello_verdict verdict = is_older                                   ? HELLO_BAD_VERSION

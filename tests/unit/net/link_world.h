@@ -43,7 +43,7 @@ struct node {
     struct net_acceptor *acceptor, *closed_acceptor;
     struct net_identity identity;
     struct end ends[OSDS];
-    uint32_t handshakes;
+    uint32_t handshakes, handshakes_max;
 };
 
 static struct world {
@@ -161,8 +161,11 @@ static inline void end_start(uint32_t id, struct loop *loop, struct net *sibling
 
 static inline void node_listen(struct node *n)
 {
-    struct net_acceptor_config config = {
-        .loop = n->control, .identity = n->identity, .route = on_route, .arg = n};
+    struct net_acceptor_config config = {.loop = n->control,
+                                         .identity = n->identity,
+                                         .handshakes_max = n->handshakes_max,
+                                         .route = on_route,
+                                         .arg = n};
     struct loop_addr bound;
 
     sim_host_addr(n->host, PORT, &config.listen);
@@ -176,6 +179,7 @@ struct layout {
     uint32_t osds;       /* of each node; 0: all */
     uint64_t delay_ns;   /* of the network; 0: it varies */
     uint32_t older_node; /* runs the previous release */
+    uint32_t slots;      /* of each acceptor; 0: its default */
 };
 
 static inline void node_start(uint32_t number, const struct layout *l)
@@ -193,6 +197,7 @@ static inline void node_start(uint32_t number, const struct layout *l)
         return;
     }
     n->identity.version = number == l->older_node ? NET_VERSION_OLDEST : 0;
+    n->handshakes_max = l->slots;
     sim_host_addr(n->host, PORT, &n->identity.advertise);
     for (uint32_t i = 0; i < (l->osds != 0 ? l->osds : OSDS); i++)
         end_start(10 * number + i, n->loops[i % loops], i < loops ? NULL : n->ends[i % loops].net);
@@ -324,7 +329,7 @@ static struct raw {
     struct shake shake;
     struct task task;
     struct iovec iov;
-    bool is_closed;
+    bool is_closed, has_stopped_reading;
     uint32_t len;
     uint8_t bytes[RAW_BYTES], room[4096];
 } raw;
@@ -332,7 +337,7 @@ static struct raw {
 static inline void raw_on_received(struct loop_op *op)
 {
     raw.is_closed = op->result <= 0;
-    if (!raw.is_closed)
+    if (!raw.is_closed && !raw.has_stopped_reading)
         stage_recv(&raw.shake.stage, &raw.recv, raw.room, sizeof(raw.room));
 }
 

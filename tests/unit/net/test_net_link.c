@@ -65,6 +65,17 @@ static void a_loop_that_hangs_keeps_nobody_from_the_other_one(void **state)
     assert_int_equal(w.answered, OSDS * OSDS / 2);
 }
 
+static void the_osds_of_a_hung_loop_share_its_part_of_the_acceptors_slots(void **state)
+{
+    (void)state;
+    world_open((struct layout){.seed = 1, .loops = LOOPS, .slots = 2});
+    sim_loop_hold(w.nodes[2].loops[0], 10 * S);
+    start(10, 20, 0);
+    start(10, 22, 0);
+    pass(300 * MS);
+    assert_int_equal(call(30, 21, 0), 0);
+}
+
 static void an_osd_that_joins_a_loop_needs_no_handshake(void **state)
 {
     (void)state;
@@ -568,6 +579,7 @@ int main(void)
         LINK_TEST(one_handshake_serves_all_osds_of_two_loops_both_ways),
         LINK_TEST(a_client_has_one_link_to_each_loop),
         LINK_TEST(a_loop_that_hangs_keeps_nobody_from_the_other_one),
+        LINK_TEST(the_osds_of_a_hung_loop_share_its_part_of_the_acceptors_slots),
         LINK_TEST(an_osd_that_joins_a_loop_needs_no_handshake),
         LINK_TEST(the_frames_of_a_turn_share_a_send),
         LINK_TEST(a_call_within_a_loop_ends_in_the_turn_that_it_began),
