@@ -195,6 +195,8 @@ static void attempt_conclude(struct attempt *a, int error)
     attempt_finish(a, error);
     if (error != 0)
         attempt_share_failure(a);
+    if (a->shaking && a->shake.hello.state == HELLO_REFUSED) /* no roster will follow */
+        loop_timer_stop(net_loop(a->net), &a->site->pause);
     attempt_end_turn(a);
 }
 

@@ -76,6 +76,20 @@ static void the_osds_of_a_hung_loop_share_its_part_of_the_acceptors_slots(void *
     assert_int_equal(call(30, 21, 0), 0);
 }
 
+static void osds_that_a_node_does_not_serve_delay_no_other(void **state)
+{
+    (void)state;
+    world_open((struct layout){.seed = 1, .delay_ns = MS});
+    for (uint32_t id = 20 + OSDS; id < 30; id++) {
+        w.homes[id] = 2;
+        start(10, id, 0);
+    }
+    start(10, 20, 0);
+    pass(100 * MS);
+    assert_int_equal(w.failed, 10 - OSDS);
+    assert_int_equal(w.answered, 1);
+}
+
 static void an_osd_that_joins_a_loop_needs_no_handshake(void **state)
 {
     (void)state;
@@ -580,6 +594,7 @@ int main(void)
         LINK_TEST(a_client_has_one_link_to_each_loop),
         LINK_TEST(a_loop_that_hangs_keeps_nobody_from_the_other_one),
         LINK_TEST(the_osds_of_a_hung_loop_share_its_part_of_the_acceptors_slots),
+        LINK_TEST(osds_that_a_node_does_not_serve_delay_no_other),
         LINK_TEST(an_osd_that_joins_a_loop_needs_no_handshake),
         LINK_TEST(the_frames_of_a_turn_share_a_send),
         LINK_TEST(a_call_within_a_loop_ends_in_the_turn_that_it_began),
