@@ -17,6 +17,9 @@
 enum {
     REVIEW_TICKS = 4, /* between two reviews of credit */
     EMPTY_TICKS = 3,  /* without channels, before we say that we will open none */
+
+    /* More unsent notes than these mean that the peer does not read. */
+    NOTES_PER_LINK = 2048,
     NOTES_PER_CHANNEL = 4,
 };
 
@@ -115,11 +118,13 @@ struct conn *link_find(const struct net *n, net_endpoint e, const struct loop_ad
 
 /* ---- Notes ---- */
 
-/* More than an honest peer has in both directions, with room for endpoints that were renamed. */
+/* Twice what an honest peer has, which leaves room for endpoints that were renamed. */
 static uint32_t link_channels_max(const struct conn *c)
 {
-    return (net_endpoint_kind(c->remote) == NET_OSD ? 2 * NET_SIBLINGS_MAX : 1) * 2 *
-           NET_SIBLINGS_MAX;
+    const bool is_two_way = net_endpoint_kind(c->remote) == NET_OSD;
+    const uint32_t for_each_net = is_two_way ? 2 * NET_SIBLINGS_MAX : 1;
+
+    return 2 * for_each_net * c->net->hub->nets_count;
 }
 
 /* The acceptor has chosen the net for the handshake's target. NULL: it is not served here. */
@@ -178,7 +183,7 @@ static bool link_take_from_callee(struct channel *ch, const struct frame *f)
 
 const char *link_take_note(struct conn *c, const struct frame *f)
 {
-    if (c->notes.len / FRAME_HEADER > NOTES_PER_CHANNEL * link_channels_max(c))
+    if (c->notes.len / FRAME_HEADER > NOTES_PER_LINK + NOTES_PER_CHANNEL * link_channels_max(c))
         return "the peer has stopped reading";
     if (f->type == FRAME_OPEN)
         return link_take_open(c, f);

@@ -376,6 +376,21 @@ static void a_peer_that_sits_on_a_loan_loses_its_link(void **state)
     assert_int_equal(w.answered, w.started);
 }
 
+/* Each channel brings credit of its own. */
+static void a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_link(void **state)
+{
+    struct frame open = {
+        .type = FRAME_OPEN, .caller = net_endpoint_make(NET_CLIENT, 7), .callee = osd(20)};
+
+    (void)state;
+    world_open(plain);
+    raw_open_as_client();
+    for (open.channel = 1; open.channel <= 3 * OSDS; open.channel++)
+        raw_add(open, NULL);
+    raw_send();
+    assert_true(raw.is_closed);
+}
+
 /* ---- Losses ---- */
 
 static void a_lost_link_is_reported_to_every_osd_for_every_peer(void **state)
@@ -609,6 +624,7 @@ int main(void)
         LINK_TEST(the_credit_of_a_lost_link_serves_others),
         LINK_TEST(a_peer_that_overruns_its_credit_loses_its_link),
         LINK_TEST(a_peer_that_sits_on_a_loan_loses_its_link),
+        LINK_TEST(a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_link),
         LINK_TEST(a_lost_link_is_reported_to_every_osd_for_every_peer),
         LINK_TEST(a_silent_peer_is_reported_in_its_last_incarnation),
         LINK_TEST(a_refusal_counts_only_for_what_was_resolved_before_its_connect),
