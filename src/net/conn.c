@@ -44,13 +44,15 @@ static void conn_next_tick(struct conn *c)
     loop_timer_start(conn_loop(c), &c->timer, c->tick_due_ns);
 }
 
-/* Does this send hold up others for too long? */
+/* Does this send hold up others for too long? One that has only calls may last until a call ends. */
 static bool conn_is_stuck(const struct conn *c, uint64_t now)
 {
+    const bool is_always_read = c->is_link || !c->is_opener;
+
     if (!c->send_busy || now - c->send_since_ns < NET_STUCK_CALL_NS)
         return false;
-    if (now - c->send_since_ns >= NET_STUCK_REPLY_NS &&
-        (!c->may_call || !list_empty(&c->sending_replies)))
+    if (now - c->send_since_ns >= NET_STUCK_REPLY_NS && is_always_read &&
+        (list_empty(&c->sending_calls) || !list_empty(&c->sending_replies)))
         return true;
     list_for_each (pos, &c->sending_calls) {
         if (call_is_over(container_of(pos, struct rpc_call, link)))

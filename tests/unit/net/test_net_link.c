@@ -391,6 +391,31 @@ static void a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_
     assert_true(raw.is_closed);
 }
 
+/* Its socket fills with notes, so no call or reply is in the send that is stuck. */
+static void a_node_that_talks_but_does_not_read_loses_its_link(void **state)
+{
+    const struct frame refused = {
+        .type = FRAME_OPEN, .channel = 2, .caller = osd(30), .callee = osd(29)};
+
+    (void)state;
+    world_open(plain);
+    raw_open(osd(30), &w.nodes[3].identity, 20);
+    raw_open_channel(osd(30), 20);
+    raw.has_stopped_reading = true;
+    while (!first_conn(20)->send_busy) {
+        while (raw.len + FRAME_HEADER <= RAW_BYTES)
+            raw_add(refused, NULL);
+        raw_send();
+    }
+    for (int second = 0; second < 4; second++) {
+        assert_true(second > 2 || conns_of(2) == 1);
+        raw_add((struct frame){.type = FRAME_PING}, NULL);
+        raw_send();
+        pass(900 * MS);
+    }
+    assert_int_equal(conns_of(2), 0);
+}
+
 /* ---- Losses ---- */
 
 static void a_lost_link_is_reported_to_every_osd_for_every_peer(void **state)
@@ -625,6 +650,7 @@ int main(void)
         LINK_TEST(a_peer_that_overruns_its_credit_loses_its_link),
         LINK_TEST(a_peer_that_sits_on_a_loan_loses_its_link),
         LINK_TEST(a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_link),
+        LINK_TEST(a_node_that_talks_but_does_not_read_loses_its_link),
         LINK_TEST(a_lost_link_is_reported_to_every_osd_for_every_peer),
         LINK_TEST(a_silent_peer_is_reported_in_its_last_incarnation),
         LINK_TEST(a_refusal_counts_only_for_what_was_resolved_before_its_connect),
