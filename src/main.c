@@ -4,7 +4,7 @@
 #include "cli/cli.h"
 #include "cli/version.h"
 
-/* A command that serves an image has a connection to each disk. */
+/* A command that serves an image has a connection to each disk loop. */
 static void allow_all_descriptors(void)
 {
     struct rlimit files;

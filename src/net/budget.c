@@ -19,7 +19,7 @@ struct net_budget net_budget(uint32_t requests_max, uint32_t data_buffers)
     const uint32_t class_requests = MAX(requests / 2, CLASS_REQUESTS_MIN);
 
     return (struct net_budget){.class_requests = class_requests,
-                               .conn_requests = class_requests / 2,
+                               .channel_requests = class_requests / 2,
                                .class_bytes = MAX(3 * eighth, CLASS_BYTES_MIN),
                                .reply_bytes = MAX(2 * eighth, NET_DATA_MAX)};
 }

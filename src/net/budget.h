@@ -1,7 +1,7 @@
 /*
  * Divides the request structs and buffer memory of a `struct net`, a loop's RPC endpoint. Each of
  * the two classes of callers, clients and nodes, gets half of the requests and three eighths of the
- * memory. The last quarter is for replies. One connection may hold half of its class's requests.
+ * memory. The last quarter is for replies. One channel may hold half of its class's requests.
  */
 
 #ifndef NET_BUDGET_H
@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 struct net_budget {
-    uint32_t class_requests, conn_requests;
+    uint32_t class_requests, channel_requests;
     uint32_t class_bytes, reply_bytes;
 };
 

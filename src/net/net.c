@@ -27,7 +27,7 @@ const char *net_endpoint_str(net_endpoint e, char dst[NET_ENDPOINT_STR])
 static void intake_init(struct intake *in, struct net *n, const struct net_budget *budget)
 {
     in->net = n;
-    in->channel_requests_max = budget->conn_requests;
+    in->channel_requests_max = budget->channel_requests;
     credit_pool_init(&in->credit, MAX(budget->class_bytes, CREDIT_COST_MAX));
     pool_init(&in->requests, budget->class_requests, sizeof(struct request), 64);
     arena_init(&in->arena, budget->class_bytes / ARENA_PAGE);

@@ -36,7 +36,7 @@ void osd_accounts_init(struct osd *o)
     const struct net_budget net = net_budget(0, 0); /* an OSD's net has the default size */
 
     o->stall_budget = (struct osd_charge){
-        .requests = net.conn_requests * 2 / 3,
+        .requests = net.channel_requests * 2 / 3,
         .bytes = net.class_bytes * 2 / 3,
         .merges = OSD_MERGES_MAX * 2 / 3,
     };
