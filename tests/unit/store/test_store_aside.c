@@ -72,7 +72,7 @@ static void a_disk_may_hang_at_any_call_of_its_start(void **state)
         do {
             calls_left = ++calls;
             crash_and_start(&w);
-            await_unblocked(&w, &w.opened, 10 * HANG_S);
+            await_unblocked(&w, &w.opened, 10ull * HANG_S);
         } while (calls_left == 0);
         calls_left = 0;
         assert_true(calls > 10);
@@ -134,7 +134,7 @@ static void on_renewed(struct store_renew *n)
 /* As when an OSD is declared dead because its disk hangs. */
 static void a_new_boot_number_waits_for_a_claim_that_has_run_out(void **state)
 {
-    const uint64_t hang_ms = 3 * STORE_CLAIM_WAIT_MS;
+    const uint64_t hang_ms = 3ull * STORE_CLAIM_WAIT_MS;
     struct store_renew renew = {.done = on_renewed};
     struct world w;
     (void)state;
