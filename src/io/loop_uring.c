@@ -17,7 +17,7 @@
  * If a turn leaves more to do and has prepared nothing but receives, it skips the system call, a
  * few times in a row: receives lose nothing by waiting for their peers in the loop.
  *
- * A turn that starts many file ops hands them over in groups on the way. The kernel passes ops on
+ * A turn that starts many ops on one file hands them over in groups on the way. The kernel passes ops on
  * only when it has all of a call, and a device completes together what it got together. In one
  * piece, the device would rest while we work, and we would rest while it works.
  *
@@ -49,6 +49,16 @@ static void ring_submit(struct uring_loop *l)
     ring_entered(io_uring_submit(&l->ring));
 }
 
+/* Counts one more prepared op of the file. The kernel moves the queue's head when it takes entries. */
+static bool file_group_is_full(const struct uring_loop *l, struct os_file *f)
+{
+    const unsigned head = IO_URING_READ_ONCE(*l->ring.sq.khead);
+
+    f->group_ops = f->group_head == head ? f->group_ops + 1 : 1;
+    f->group_head = head;
+    return f->group_ops >= FILE_GROUP;
+}
+
 static void op_submit(struct uring_loop *l, struct loop_op *op)
 {
     struct uring_state *s = uring_state(op);
@@ -66,7 +76,7 @@ static void op_submit(struct uring_loop *l, struct loop_op *op)
     io_uring_sqe_set_data(sqe, op);
     list_push(&l->inflight, &op->link);
     l->is_urgent = l->is_urgent || (s->kind != URING_RECV && s->kind != URING_WATCH);
-    if (is_file && l->is_running && io_uring_sq_ready(&l->ring) >= FILE_GROUP)
+    if (is_file && l->is_running && file_group_is_full(l, s->file))
         ring_submit(l);
 }
 

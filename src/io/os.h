@@ -70,6 +70,8 @@ struct os_file {
     uint32_t ops_busy;        /* of them, in the kernel or in libuv's pool */
     struct list waiting;      /* struct loop_op, in order of start */
     struct list waiting_link; /* in os_loop.files_waiting */
+    uint32_t group_ops;       /* io_uring: prepared, and not yet handed over */
+    uint32_t group_head;      /* the submission queue's head when they were counted */
 };
 
 struct os_listener {
