@@ -77,7 +77,6 @@ void *pool_get(struct pool *p)
 
     if (item != NULL) {
         memcpy(&p->free, item, sizeof(p->free));
-        __builtin_prefetch(p->free, 1); /* requests come in batches, so it is wanted soon */
     } else if (p->fresh < p->count) {
         item = (char *)p->memory + p->item_size * p->fresh;
         p->fresh++;
