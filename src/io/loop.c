@@ -167,6 +167,14 @@ void loop_wake_last(struct loop *l, struct task *task)
     l->backend->woken(l);
 }
 
+void loop_wake_to_send(struct loop *l, struct task *task)
+{
+    if (l->dead || !list_empty(&task->link))
+        return;
+    list_push_front(&l->last.ready, &task->link);
+    l->backend->woken(l);
+}
+
 /* A loop that dies meanwhile has no tasks left. */
 void loop_tasks_run(struct loop *l, int max)
 {

@@ -9,4 +9,7 @@
  * It must not wake itself this way. */
 void loop_wake_last(struct loop *l, struct task *task);
 
+/* The same for a task that sends. It goes ahead of the other last tasks, so that peers get their work before our own devices do. */
+void loop_wake_to_send(struct loop *l, struct task *task);
+
 #endif /* IO_LOOP_LAST_H */

@@ -30,7 +30,7 @@ static uint32_t body_crc(const void *body, size_t len)
 void conn_flush(struct conn *c)
 {
     if (!c->send_busy)
-        loop_wake_last(net_loop(c->net), &c->send_task);
+        loop_wake_to_send(net_loop(c->net), &c->send_task);
 }
 
 void conn_note(struct conn *c, const struct frame *f, const void *body)

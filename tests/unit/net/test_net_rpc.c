@@ -20,6 +20,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/prng.h"
+#include "io/loop_last.h"
 #include "io/sim/sim.h"
 #include "io/sim/verbs.h"
 #include "net/internal.h"
@@ -661,6 +662,37 @@ static void a_cancelled_call_ends_once_whatever_state_it_is_in(void **state)
         assert_int_equal(call(a, spec)->status, 0);
         world_deinit(w);
     }
+}
+
+/* Stands for a store that submits its writes. */
+struct last_task {
+    struct task task;
+    const struct rpc_call *call;
+    bool saw_it_sent;
+};
+
+static void last_task_step(struct task *task)
+{
+    struct last_task *t = container_of(task, struct last_task, task);
+
+    t->saw_it_sent = t->call->state == CALL_SENT;
+}
+
+static void a_call_leaves_before_the_other_work_at_the_end_of_a_turn(void **state)
+{
+    struct world *w = &world;
+    struct node *a = two_nodes(w, 6);
+    const struct spec spec = {.to = 2, .kind = KIND_ECHO};
+    struct last_task last = {0};
+
+    (void)state;
+    assert_int_equal(call(a, spec)->status, 0);
+    task_init(&last.task, last_task_step);
+    loop_wake_last(a->loop, &last.task);
+    last.call = &call_start_spec(a, &spec, &outcome)->rpc;
+    world_finish(w, S);
+    assert_true(last.saw_it_sent);
+    world_deinit(w);
 }
 
 static void a_call_to_an_unknown_address_waits_for_a_kick(void **state)
@@ -2114,6 +2146,7 @@ int main(void)
         cmocka_unit_test(many_calls_at_once_are_all_answered),
         cmocka_unit_test(a_call_ends_at_its_deadline_and_the_answer_is_dropped),
         cmocka_unit_test(a_cancelled_call_ends_once_whatever_state_it_is_in),
+        cmocka_unit_test(a_call_leaves_before_the_other_work_at_the_end_of_a_turn),
         cmocka_unit_test(a_call_to_an_unknown_address_waits_for_a_kick),
         cmocka_unit_test(an_address_may_be_forgotten_while_its_peer_is_left_alone),
         cmocka_unit_test(nobody_listening_is_refused_not_lost),
