@@ -33,7 +33,7 @@ struct osd_batches {
     uint64_t number_last;
     /* As a member. */
     struct pool served_pool;
-    uint32_t parts; /* of these, that have not ended */
+    uint32_t parts; /* of all served batches, that have not ended */
 };
 
 /* ---- The primary ---- */

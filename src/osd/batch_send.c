@@ -191,7 +191,7 @@ void osd_results_handle(struct osd *o, struct rpc_request *req)
 /* I15, I16. */
 static bool leg_may_share(const struct osd *o, const struct osd_leg *leg)
 {
-    return leg->bytes <= OSD_BATCH_BYTES / 2 && (!leg->is_resent || !RULE(resend_alone)) &&
+    return leg->bytes <= OSD_BATCH_BYTES / 2 && (!leg->has_ended || !RULE(resend_alone)) &&
            (o->peers[leg->osd].late_batches == 0 || !RULE(pause_of_batches));
 }
 

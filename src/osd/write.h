@@ -42,8 +42,9 @@ struct osd_leg {
     struct osd_batch *batch; /* that carries it in place of `call` */
     uint8_t part;            /* its index there */
     uint32_t osd;
-    bool acked, in_flight, is_resent, refused, is_full;
-    bool is_owed; /* it counts in osd_peer.acks_owed */
+    bool acked, in_flight, refused, is_full;
+    bool has_ended; /* at least once, so its next call is a retry */
+    bool is_owed;   /* it counts in osd_peer.acks_owed */
     /* Why the member has refused it. */
     bool lacks_rows;       /* to add a change of parity to */
     bool is_misplaced;     /* its shard is of another position */
@@ -100,8 +101,7 @@ struct osd_write {
     uint64_t started_ns, sent_ns;
     uint64_t turn_ns, local_ns; /* when it got its version; what our own store took */
     uint32_t legs_count;
-    uint32_t
-        awaited; /* needed members that had not acknowledged at its last step, less those since */
+    uint32_t awaited; /* acknowledgements that it lacks; only a hint for when to step */
     struct iovec iov;
     struct store_read edge[2];
     struct store_write sw;

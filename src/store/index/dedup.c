@@ -6,7 +6,8 @@
 /*
  * Dedup records (R10) are found in two ways: by object, for the log record that carries them; and by
  * client and PG, to recognize a retry, and to drop those below the client's floor, which nobody asks
- * for any more. A client's list is short, since its requests stay within a window above its floor.
+ * for any more. A search may walk a client's whole list. The OSD bounds that: it admits only requests
+ * within WIRE_OSD_WINDOW of the client's floor.
  */
 
 static uint64_t client_key(uint64_t pg, uint64_t id)
