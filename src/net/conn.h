@@ -101,19 +101,19 @@ struct conn {
     uint32_t number_last;
 
     /* Links. */
+    uint32_t ticks, ticks_empty;
+    bool has_rival;            /* a better link may serve some of its channels */
     struct list callable_link; /* hub->callable */
     struct parked *roster;     /* the other side's; NULL: none has come */
     uint64_t rank;             /* the same at both ends */
-    bool has_rival;            /* a better link may serve some of its channels */
-    uint32_t ticks, ticks_empty;
 
     uint64_t trial_ns; /* when the next attempt to return to RDMA is due */
     uint32_t trials;
     uint32_t relay_ticket; /* chooses its relay; 0: none yet */
     uint32_t relays;       /* a bit for each relay that may be connected to the same loop */
 
-    struct loop_timer timer;
     bool tick;
+    struct loop_timer timer;
     uint64_t tick_due_ns;
     uint64_t opened_ns, sent_ns;
     uint64_t received_ns, heard_ns;      /* the second also moves when we did not listen */
@@ -128,6 +128,8 @@ struct conn {
     struct frame rx_frame;
     uint8_t *rx_dst; /* where the rest of this part goes; NULL: nowhere */
     uint32_t rx_left;
+    uint32_t rx_large_head;     /* header and body of the last large frame */
+    uint32_t rx_large_within;   /* bytes of other frames within which another is expected */
     struct channel *rx_channel; /* of a request; NULL: it was closed meanwhile */
     /* At most one of these has the frame's memory. */
     struct rpc_call *rx_call;
@@ -138,11 +140,11 @@ struct conn {
     struct loop_op send;
     struct task send_task;
     bool send_busy, send_came;
-    struct list ready; /* channels that may have something to send */
-    struct list sending_calls, sending_replies;
-    struct notes notes, sending_notes;
     uint32_t preface_len;
     uint8_t preface[HELLO_WELCOME_SIZE]; /* the acceptor's last word of the handshake */
+    struct list ready;                   /* channels that may have something to send */
+    struct list sending_calls, sending_replies;
+    struct notes notes, sending_notes;
     struct iovec iov[CONN_IOV_MAX];
 };
 

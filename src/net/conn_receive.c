@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/log.h"
 #include "base/mutant.h"
@@ -187,11 +188,28 @@ static void rx_ping(struct conn *c)
         peer_hear(only->peer, &c->rx_frame);
 }
 
+static bool frame_is_large(const struct frame *f)
+{
+    return f->data_len >= CONN_RX_SIZE;
+}
+
+/* A link has replies and notes between its large requests, so a few short frames change nothing. */
+static void rx_predict(struct conn *c, const struct frame *f)
+{
+    if (frame_is_large(f)) {
+        c->rx_large_head = FRAME_HEADER + f->body_len;
+        c->rx_large_within = CONN_RX_DIRECT;
+    } else if (c->rx_large_within > 0) {
+        c->rx_large_within -= MIN(c->rx_large_within, FRAME_HEADER + f->body_len + f->data_len);
+    }
+}
+
 /* Returns why the connection must end, or NULL. */
 static const char *rx_frame_begin(struct conn *c)
 {
     struct frame *f = &c->rx_frame;
 
+    rx_predict(c, f);
     if (!c->is_link)
         f->channel = f->credit = 0;
     if (f->type == FRAME_REQUEST || f->type == FRAME_ONEWAY)
@@ -307,14 +325,13 @@ void conn_parse(struct conn *c)
  */
 static uint32_t rx_buf_wanted(const struct conn *c)
 {
-    uint32_t room = c->rx_buf.size - c->rx_end, wanted = room;
-    const bool is_large = c->rx_frame.data_len >= CONN_RX_SIZE;
+    const uint32_t room = c->rx_buf.size - c->rx_end;
 
-    if (is_large && c->rx == RX_HEADER)
-        wanted = FRAME_HEADER + c->rx_frame.body_len - c->rx_end;
-    else if (is_large && c->rx == RX_BODY)
-        wanted = c->rx_left;
-    return wanted < room ? wanted : room;
+    if (c->rx_large_within == 0)
+        return room;
+    if (c->rx == RX_BODY && frame_is_large(&c->rx_frame))
+        return MIN(room, c->rx_left);
+    return MIN(room, c->rx_left + c->rx_large_head - c->rx_end);
 }
 
 void conn_receive(struct conn *c)

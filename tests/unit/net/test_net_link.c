@@ -137,6 +137,36 @@ static void the_frames_of_a_turn_share_a_send(void **state)
     assert_int_equal(sends, 1);
 }
 
+static size_t longest_buffered;
+
+static void measure_recv(struct stage *s, struct loop_op *op, void *buf, size_t len)
+{
+    if (!container_of(s, struct conn, stage)->recv_direct && len > longest_buffered)
+        longest_buffered = len;
+    real_ops->recv(s, op, buf, len);
+}
+
+static void replies_between_large_requests_cause_no_copy_of_their_data(void **state)
+{
+    static struct stage_ops measuring;
+
+    (void)state;
+    world_open(plain);
+    assert_int_equal(call(20, 10, 128 << 10), 0);
+    real_ops = first_conn(10)->stage.ops;
+    measuring = *real_ops;
+    measuring.recv = measure_recv;
+    first_conn(10)->stage.ops = &measuring;
+    for (int i = 0; i < 10; i++) {
+        assert_int_equal(call(10, 20, 128 << 10), 0);
+        assert_int_equal(call(20, 10, 128 << 10), 0);
+    }
+    assert_in_range(longest_buffered, FRAME_HEADER, 2 * FRAME_HEADER);
+
+    assert_int_equal(call(20, 10, 4096), 0); /* small ones share a receive again */
+    assert_int_equal(longest_buffered, first_conn(10)->rx_buf.size);
+}
+
 static void a_call_within_a_loop_ends_in_the_turn_that_it_began(void **state)
 {
     struct loop_usage before, after;
@@ -637,6 +667,7 @@ int main(void)
         LINK_TEST(osds_that_a_node_does_not_serve_delay_no_other),
         LINK_TEST(an_osd_that_joins_a_loop_needs_no_handshake),
         LINK_TEST(the_frames_of_a_turn_share_a_send),
+        LINK_TEST(replies_between_large_requests_cause_no_copy_of_their_data),
         LINK_TEST(a_call_within_a_loop_ends_in_the_turn_that_it_began),
         LINK_TEST(of_two_links_that_have_crossed_one_remains),
         cmocka_unit_test(no_call_is_lost_with_a_link_that_closes_for_want_of_calls),
