@@ -16,7 +16,8 @@ struct node;
 struct disk_loop {
     struct node_thread thread;
     uint32_t number;
-    char name[16];            /* "disks.0" */
+    char name[16];            /* of the thread: "disks.0" */
+    atomic_uint first_osd;    /* which labels the loop's metrics; set by each scrape */
     atomic_bool is_saturated; /* as in `load` */
 
     /* Its own. */

@@ -130,7 +130,7 @@ static void osd_on_serving(void *arg, uint32_t id, uint32_t incarnation)
     struct osd_status status;
     char sub[24];
     snprintf(sub, sizeof(sub), "osd.%u", id);
-    log_info(sub, "serving path=%s incarnation=%u loop=%s", o->path, incarnation, o->loop->name);
+    log_info(sub, "serving path=%s incarnation=%u thread=%s", o->path, incarnation, o->loop->name);
     osd_status(o->osd, &status);
     atomic_store(&o->index_on_hdd, status.store.index_lacks_ssd);
     atomic_store(&o->serving_incarnation, incarnation);

@@ -249,6 +249,19 @@ static void volumes_read(void *arg, struct list *rows)
     usage_read(v->thread.loop, &v->client.net, 1, v->name, rows);
 }
 
+struct loop_label {
+    char text[24];
+};
+
+/* A loop is labelled by its first disk, so a disk with a loop of its own is found under its own name. */
+static struct loop_label disk_loop_label(const struct disk_loop *d)
+{
+    struct loop_label label;
+
+    snprintf(label.text, sizeof(label.text), "osd.%u", atomic_load(&d->first_osd));
+    return label;
+}
+
 static void osd_read(void *arg, struct list *rows)
 {
     struct node_osd *o = arg;
@@ -260,7 +273,7 @@ static void osd_read(void *arg, struct list *rows)
     struct metric_row *row =
         metric_row_add(rows, &osd_loop_metrics, &(struct process_figures){.one = 1});
     metric_row_label_number(row, "osd", o->id);
-    metric_row_label(row, "loop", o->loop->name);
+    metric_row_label(row, "loop", disk_loop_label(o->loop).text);
 }
 
 /* The first disk of a loop also reports the loop. */
@@ -268,10 +281,11 @@ static void first_osd_read(void *arg, struct list *rows)
 {
     struct node_osd *o = arg;
     const struct disk_loop *d = o->loop;
+    const struct loop_label label = disk_loop_label(d);
 
     osd_read(o, rows);
-    usage_read(d->thread.loop, d->nets, d->nets_count, d->name, rows);
-    metric_row_label(metric_row_add(rows, &disk_loop_metrics, &d->load), "loop", d->name);
+    usage_read(d->thread.loop, d->nets, d->nets_count, label.text, rows);
+    metric_row_label(metric_row_add(rows, &disk_loop_metrics, &d->load), "loop", label.text);
 }
 
 /* ---- On the control loop ---- */
@@ -296,8 +310,11 @@ uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURC
         struct node_osd *o = n->osds[i];
         if (o->outcome == NODE_OSD_GONE)
             continue;
-        out[count++] = (struct metrics_source){
-            o->loop->thread.loop, is_reported[o->loop->number] ? osd_read : first_osd_read, o};
+        const bool is_first = !is_reported[o->loop->number];
+        if (is_first)
+            atomic_store(&o->loop->first_osd, o->id);
+        out[count++] =
+            (struct metrics_source){o->loop->thread.loop, is_first ? first_osd_read : osd_read, o};
         is_reported[o->loop->number] = true;
     }
     return count;

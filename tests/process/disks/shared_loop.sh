@@ -69,8 +69,8 @@ curl -sf "http://$http/metrics" >"$dir/metrics"
 wait "$steady" || { go_on; fail "adding a disk holds up its neighbour"; }
 go_on
 wait "$flood" || fail "the writes to the hung disk"
-[ "$(grep -c '^skerry_osd_loop_info{osd="[123]",loop="disks.0"} 1' "$dir/metrics")" = 3 ] || fail "the metrics do not name each disk's loop"
-grep -qx 'skerry_disk_loop_saturated{loop="disks.0"} 0' "$dir/metrics" || fail "the metrics lack the loop"
+[ "$(grep -c '^skerry_osd_loop_info{osd="[123]",loop="osd.1"} 1' "$dir/metrics")" = 3 ] || fail "the metrics do not name each disk's loop"
+grep -qx 'skerry_disk_loop_saturated{loop="osd.1"} 0' "$dir/metrics" || fail "the metrics lack the loop"
 [ -z "$(grep -v '^#' "$dir/metrics" | cut -d ' ' -f 1 | sort | uniq -d)" ] || fail "a series appears twice"
 
 client steady sound 4 &
@@ -88,5 +88,7 @@ echo "a restart with a loop for each"
 start per-disk
 until_true 30 says '.osds.up == 3' || fail "the disks do not come up: $(cli status)"
 [ "$(threads '^disks\.')" = "disks.0 disks.1 disks.2" ] || fail "the disks have these loops: $(threads '^disks\.')"
+has_label_for_each() { [ "$(curl -sf "http://$http/metrics" | grep -c '^skerry_loop_cpu_seconds_total{loop="osd\.[0-9]*"}')" = 3 ]; }
+until_true 10 has_label_for_each || fail "the loops are not labelled by their disks"
 client verify hung || fail "the data of the hung disk"
 stop
