@@ -29,7 +29,7 @@ ALIASES = {"ls": ["list"], "rm": ["delete", "remove"]}
 FOREIGN = {
     "aws": "--sse",
     "mc": "--preserve",
-    "bench/ and tests/": "--disk-mib --image-mib --loop --only --profile --publish --vitastor --without",
+    "bench/ and tests/": "--baseline --disk-mib --image-mib --loop --only --profile --publish --vitastor --without",
     "fallocate": "--keep-size --zero-range",
     "helm": "--no-hooks",
     "nvme": "--ctrl-loss-tmo --dhchap-ctrl-secret --dhchap-secret --keep-alive-tmo",
