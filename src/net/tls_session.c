@@ -135,7 +135,7 @@ void tls_session_hand_over(struct tls_conn *c)
     if (session_can_hand_over(c) && session_sequence(c->session, false, &c->keys.send.sequence) &&
         session_sequence(c->session, true, &c->keys.receive.sequence))
         c->records = tls_records_create(&c->keys);
-    explicit_bzero(&c->keys, sizeof(c->keys));
+    gnutls_memset(&c->keys, 0, sizeof(c->keys));
     if (c->records == NULL)
         return;
     const char *name = gnutls_psk_server_get_username(c->session);
