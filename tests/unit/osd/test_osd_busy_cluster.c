@@ -436,10 +436,11 @@ static void queued_sessions_share_a_limit_on_their_tables(void **state)
     assert_in_range(w.queued_objects_max, WINDOW, 8 * WINDOW + BETWEEN_STEPS);
 }
 
+/* Without the budget, this load queues almost twice as many. */
 static void a_small_memory_budget_allows_fewer_queued_sessions(void **state)
 {
     (void)state;
-    begin((struct setup){.pgs = 256, .objects = 4096, .blocks = 1, .memory = 64 << 20});
+    begin((struct setup){.pgs = 256, .objects = 4096, .blocks = 2, .memory = 64 << 20});
     reboot_under_load();
     assert_int_equal(w.queued_sessions_max, 40);
 }
