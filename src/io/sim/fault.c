@@ -240,5 +240,5 @@ void sim_disk_block(struct loop *l, const char *path)
 
     sim_block(l, sim_disk_latency(sl->host));
     if (stuck_ns > 0)
-        sl->held_until = sl->sim->now + stuck_ns;
+        sl->held_until = sl->stuck_until = sl->sim->now + stuck_ns;
 }

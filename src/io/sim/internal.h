@@ -125,7 +125,8 @@ struct sim_loop {
     struct sim_event turn;
     struct sim_event idle; /* its lookouts look */
     uint64_t busy_until;   /* true time */
-    uint64_t held_until;   /* by a blocking call on a disk that is stuck */
+    uint64_t held_until;   /* by sim_loop_hold(), or as long as it is stuck */
+    uint64_t stuck_until;  /* in a blocking call on a disk that is stuck */
     uint64_t debt_ns;      /* of blocking calls made in this turn */
     bool in_turn;
     bool stopped;

@@ -673,7 +673,7 @@ uint64_t sim_loop_held_ns(const struct loop *l)
 {
     const struct sim_loop *sl = sim_loop_of(l);
 
-    return sl->held_until > sl->sim->now ? sl->held_until - sl->sim->now : 0;
+    return sl->stuck_until > sl->sim->now ? sl->stuck_until - sl->sim->now : 0;
 }
 
 bool sim_loop_is_dead(const struct loop *l)

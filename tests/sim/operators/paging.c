@@ -48,6 +48,21 @@ static void mark_status(const struct osd_status *st)
     MARK_IF(st->index_misses_total > st->index_hits_total + 100, most_requests_miss);
 }
 
+/* On a loop of its own, like another program: the OSD's loop must not wait for a stuck disk. */
+static bool device_resize(const struct cluster_osd *o, uint64_t bytes)
+{
+    struct loop *loop = sim_loop_create(o->node->host);
+    struct loop_file *file;
+    int result = loop_file_open(loop, o->path, LOOP_FILE_WRITE, &file);
+
+    if (result == 0) {
+        result = loop_file_resize(file, bytes, false);
+        loop_file_close(file);
+    }
+    loop_destroy(loop);
+    return result == 0;
+}
+
 /* False: it is still growing. */
 static bool disk_step(struct run *r, uint32_t place)
 {
@@ -62,9 +77,8 @@ static bool disk_step(struct run *r, uint32_t place)
     if (d->osd != o->id)
         d->wanted_bytes = 0;
     if (d->wanted_bytes != 0) {
-        struct loop_file *file = o->object->store->file;
-        if (loop_file_size(file) < d->wanted_bytes &&
-            loop_file_resize(file, d->wanted_bytes, false) != 0)
+        if (loop_file_size(o->object->store->file) < d->wanted_bytes &&
+            !device_resize(o, d->wanted_bytes))
             return false;
         if (osd_grow(o->object, d->wanted_bytes) == 0) {
             MARK(disk_has_grown);
