@@ -45,8 +45,8 @@ enum loop_kind {
 
 /*
  * Create a loop of this process; it runs on the thread that calls loop_run(). Returns -errno; if
- * the system refuses io_uring, that is -EPERM, -ENOSYS or the like. `entries`: how many file ops
- * may be in the kernel at once (over libuv, by default at most 16 for a file).
+ * the system refuses io_uring, that is -EPERM, -ENOSYS or the like. `entries`: how many ops of
+ * each file may be in the kernel at once, up to 256 (over libuv, by default up to 16).
  */
 int loop_create(struct loop **out, enum loop_kind kind, uint32_t entries);
 
@@ -276,7 +276,7 @@ int loop_flush_now(struct loop_file *f);
  * limited, half of it is left for loops). Unregister the region, or halt the loop, before the
  * memory is freed, and with no op on it in flight.
  */
-enum { LOOP_BUFFERS_MAX = 16 };
+enum { LOOP_BUFFERS_MAX = 64 }; /* one for each disk that may share the loop */
 int loop_buffers_register(struct loop *l, void *base, size_t len);
 int loop_buffers_unregister(struct loop *l, void *base); /* -ENOENT: was not registered */
 
