@@ -80,7 +80,7 @@ void sim_host_pause(struct sim_host *h, uint64_t ns);
 void sim_host_suspend(struct sim_host *h, uint64_t ns);
 /* This loop alone turns no more for so long, like one that waits in a call. */
 void sim_loop_hold(struct loop *l, uint64_t ns);
-uint64_t sim_loop_held_ns(const struct loop *l); /* how much longer: by that, or by a stuck disk */
+uint64_t sim_loop_held_ns(const struct loop *l); /* how much longer a stuck disk holds it */
 bool sim_loop_is_dead(const struct loop *l);
 /* Whose loop turns at this moment: what it calls runs on that host. 0: nobody's. */
 uint32_t sim_host_turning(const struct sim *s);

@@ -60,9 +60,9 @@ struct tree_cache_status {
 };
 
 struct tree_cache *tree_cache_open(const struct tree_cache_config *config);
-/* After its trees, when nothing is in flight or the loop is dead. */
 /* Ends the updates of its trees, and cancels its task. What is left can be closed on any thread. */
 void tree_cache_halt(struct tree_cache *c);
+/* After its trees, when nothing is in flight or the loop is dead. */
 void tree_cache_close(struct tree_cache *c);
 void tree_cache_set_limit(struct tree_cache *c, uint64_t bytes);
 /* For good: nothing more is submitted, no page becomes bad, and seeks and updates end with -EIO. */
