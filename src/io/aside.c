@@ -1,11 +1,10 @@
 #include "io/aside.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <signal.h>
 
 #include "io/filter.h"
 #include "io/loop_internal.h"
+#include "io/threads.h"
 
 enum { IDLE_POLL_NS = 200000 };
 
@@ -97,18 +96,8 @@ void aside_bring_file(struct loop *home, struct loop_file *f)
 
 void aside_dispose(struct loop *home, void *(*dispose)(void *arg), void *arg)
 {
-    pthread_attr_t attributes;
-    pthread_t thread;
-    sigset_t all;
-
-    sigfillset(&all);
-    pthread_attr_init(&attributes);
-    pthread_attr_setsigmask_np(&attributes, &all);
-    pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    if (home->dead || home->backend->is_simulated ||
-        pthread_create(&thread, &attributes, dispose, arg) != 0)
+    if (home->dead || home->backend->is_simulated || threads_start_detached(dispose, arg, 0) != 0)
         dispose(arg);
-    pthread_attr_destroy(&attributes);
 }
 
 void aside_deinit(struct aside *a)

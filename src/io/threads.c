@@ -68,8 +68,7 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
-/* With the mutex. 0, or -errno. */
-static int thread_start(struct threads *t)
+int threads_start_detached(void *(*run)(void *arg), void *arg, size_t stack_bytes)
 {
     pthread_attr_t attributes;
     pthread_t thread;
@@ -80,11 +79,20 @@ static int thread_start(struct threads *t)
     pthread_attr_init(&attributes);
     pthread_attr_setsigmask_np(&attributes, &all);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    pthread_attr_setstacksize(&attributes, STACK_BYTES);
-    const int error = pthread_create(&thread, &attributes, thread_main, t);
+    if (stack_bytes > 0)
+        pthread_attr_setstacksize(&attributes, stack_bytes);
+    const int error = pthread_create(&thread, &attributes, run, arg);
     pthread_attr_destroy(&attributes);
-    t->count += error == 0;
     return -error;
+}
+
+/* With the mutex. 0, or -errno. */
+static int thread_start(struct threads *t)
+{
+    const int result = threads_start_detached(thread_main, t, STACK_BYTES);
+
+    t->count += result == 0;
+    return result;
 }
 
 /* With the mutex. */

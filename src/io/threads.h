@@ -39,4 +39,7 @@ void threads_deinit(struct threads *t);
 /* 0, or -errno if the pool has no thread and the system refuses one. The job is then not queued. */
 int threads_submit(struct threads *t, struct threads_job *job);
 
+/* Starts a thread outside any pool, which takes no signals. `stack_bytes` 0: the default. Returns 0 or -errno. */
+int threads_start_detached(void *(*run)(void *arg), void *arg, size_t stack_bytes);
+
 #endif /* IO_THREADS_H */
