@@ -31,6 +31,10 @@ add_test(NAME purity COMMAND ${CMAKE_SOURCE_DIR}/tests/purity.sh ${CMAKE_BINARY_
 add_test(NAME layers COMMAND ${CMAKE_SOURCE_DIR}/tests/layers.py ${CMAKE_SOURCE_DIR})
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 skerry_programs(unit_tests tests/unit/*/test_*.c test tests/unit PkgConfig::CMOCKA)
+# With -Og, a test compiles in a third of the time. Only the store's tests spend much time in their own code.
+file(GLOB unit_sources tests/unit/*/test_*.c)
+list(FILTER unit_sources EXCLUDE REGEX /test_store_)
+set_property(SOURCE ${unit_sources} PROPERTY COMPILE_OPTIONS -Og)
 # The store's tests and the simulator link a build of the store that has its mutants (base/mutant.h).
 get_target_property(store_sources skerry_store SOURCES)
 add_library(marked_store OBJECT ${store_sources})
