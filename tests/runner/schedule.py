@@ -18,8 +18,9 @@ from .report import Report
 from .table import Build, Test
 
 CPUS = len(os.sched_getaffinity(0))
+WAITING_LANES = 2 * CPUS  # such a test uses about a third of a CPU
 LOGS = Path("build/test-logs")
-IDLE_LIMIT_SECONDS = 3600
+IDLE_LIMIT_SECONDS = 7200
 # Otherwise a test may take a port that another test's node needs again after a restart.
 OWN_NETWORK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"']
 
@@ -124,14 +125,15 @@ class Schedule:
 
         background = idle_builds + [self.test_job(test) for test in self.take("background")]
         if any(test.mode == "waiting" for test in self.tests):
+            self.background.lanes = 2  # each job uses all CPUs, but not at its start and end
             for job in background:
                 job.command = ["chrt", "--idle", "0", *job.command]
                 job.limit = job.limit and max(job.limit, IDLE_LIMIT_SECONDS)
         self.background.pending += background
-        self.run_ready("waiting", CPUS + 1)
+        self.run_ready("waiting", WAITING_LANES)
 
         self.wait_for(idle_builds)
-        self.run_ready("waiting", CPUS + 1)
+        self.run_ready("waiting", WAITING_LANES)
         self.wait_for(background)
         self.run_ready("cpu", CPUS)
         self.run_ready("background", 1)
