@@ -1,7 +1,7 @@
 # Alerts for a Skerry cluster. Each says what is wrong and what to do.
 #
 #     promtool check rules deploy/prometheus/alerts.yml
-#     promtool test rules tests/process/admin/alerts.yml
+#     promtool test rules tests/process/admin/alerts*.yml
 #
 # Every node shows what it sees of the cluster. One that is cut off sees nothing, so `max` asks whether any node sees it well.
 # If one Prometheus watches several clusters, each needs a label `cluster`; without it, all nodes belong to one.

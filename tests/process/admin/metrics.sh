@@ -9,7 +9,7 @@ root=$(cd "$(dirname "$0")/../../.." && pwd)
 
 "$skerry" help --metrics | diff - "$root/docs/reference/metrics.md" >&2 || fail "docs/reference/metrics.md is out of date"
 promtool check config "$root/deploy/prometheus/prometheus.yml" >/dev/null || fail "the example is no configuration of Prometheus"
-promtool test rules "$root/tests/process/admin/alerts.yml" >&2 || fail "an alert is not what it should be"
+GOGC=400 promtool test rules "$root"/tests/process/admin/alerts*.yml >&2 || fail "an alert is not what it should be"
 sed -n 's/.*- alert: //p' "$root/deploy/prometheus/alerts.yml" | while read -r alert; do
     grep -q "alertname=\"$alert\"" "$root/tests/process/admin/alerts.yml" || fail "nothing makes $alert fire"
 done
