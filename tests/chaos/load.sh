@@ -17,14 +17,18 @@ qsd() {
     until_true 30 test -S "$dir/qsd.sock" || { cat "$dir/qsd.out" >&2; fail "qemu-storage-daemon does not listen"; }
 }
 
+limit_load() { [ -z "${iops:-}" ] || until_true 20 cli 1 image set "$1" --iops "$iops" || fail "no limit for $1"; } # IMAGE
+
 # Each an image that was never written.
 load_client() { # IMAGE [OPTION...]
+    limit_load "$1"
     client_command --mixed --image "$1" --journal "$dir/journal" --seconds 7200 --until "$dir/until" --drain 120 \
         --blocks 512 --stride 65536 --depth 16 "${@:2}"
     spawn c "${command[@]}" >"$dir/client.out" 2>"$dir/client.log"
     loads+=("$pid") load_names+=(client)
 }
 load_nbd() { # NODE IMAGE: through that node
+    limit_load "$2"
     qsd "$1" "$2"
     spawn c "$build/tests/chaos/nbd_load" "$dir/qsd.sock" vol --seconds 7200 --until "$dir/until" --drain 120 \
         --blocks 256 --threads 8 >"$dir/nbd.out" 2>"$dir/nbd.log"

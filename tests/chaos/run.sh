@@ -9,6 +9,7 @@
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
 # With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each disk of weather is its own.
 # With --disks N each node of weather has so many disks, which share loops as SKERRY_DISK_LOOPS says.
+# With --iops N the images of the two loads have that limit. Otherwise these take all processors.
 # With --memory SIZE that is disk.memory. Otherwise the seed of weather draws it, and two seeds in three get a tiny one.
 # Nodes and clients have four loops and lend calls to them, unless SKERRY_LOOPS says otherwise.
 # The kind `defrag` comes only if --kinds names it, and makes all disks rotating ones.
@@ -36,7 +37,7 @@ fi
 . "$here/weather.sh"
 shift
 export SKERRY_LOOPS=${SKERRY_LOOPS:-4}
-minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M disks=1
+minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M disks=1 iops=""
 kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do
     [ $# -ge 2 ] || fail "no value: $1"
@@ -46,6 +47,7 @@ while [ $# -gt 0 ]; do
     --kinds) kinds=$2 ;;
     --ec) ec=$2 ;;
     --disks) disks=$2 ;;
+    --iops) iops=$2 ;;
     --memory) memory=$2 ;;
     --ssd) ssd=$(mktemp -d "$2/skerry-XXXXXX") && at_end+=(remove_ssd) ;;
     --log) ssd=$2 weather_disk=1G ;;

@@ -36,6 +36,12 @@ need() {
     done
 }
 
+# need_python MODULE...: without importing them, which takes half a second for boto3.
+need_python() {
+    python3 -c 'import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" ||
+        skip "Python lacks one of: $*"
+}
+
 # jq 1.6 takes 40 ms to start, which is a quarter of what these tests cost. And its -e is content with no input.
 if command -v gojq >/dev/null; then
     jq() { gojq "$@"; }
@@ -75,7 +81,7 @@ trap 'exit 130' INT TERM
 # Never the same one twice in a test. Below those that nodes choose for themselves, and those of outgoing connections:
 # either could take it before it is used, or while its node is restarted.
 free_port() {
-    python3 -c '
+    python3 -S -c '
 import errno
 import os
 import random
@@ -109,6 +115,9 @@ until_true() {
 
 # has PATTERN: for long output in a pipe. `grep -q` ends at the first match, which fails whoever still writes to it.
 has() { grep -c -- "$1" >/dev/null; }
+
+# are_same_files FILE FILE: cmp for sparse files, whose holes it does not read into the page cache.
+are_same_files() { [ "$(stat -c %s "$1")" = "$(stat -c %s "$2")" ] && qemu-img compare -q -f raw -F raw "$1" "$2"; }
 
 # refused EXIT_CODE TEXT COMMAND...: the command ends with that code, and says that text.
 refused() {
@@ -216,16 +225,20 @@ PYTHON
 
 # fio_start URI SECONDS [OPTION...]: in the background; 4 KiB at depth 16, read back and compared all the while.
 fio_start() {
+    rm -f "$dir/fio.stop"
     fio --name=verify --ioengine=nbd --uri="$1" --rw=randwrite --bs=4k --iodepth=16 \
         --size=128M --time_based --runtime="$2" --verify=crc32c --verify_backlog=256 \
         --verify_fatal=1 --verify_state_save=0 --do_verify=1 --randrepeat=0 --output-format=json \
-        --output="$dir/fio.json" "${@:3}" >"$dir/fio.out" 2>&1 &
+        --aux-path="$dir" --trigger-file="$dir/fio.stop" --output="$dir/fio.json" "${@:3}" >"$dir/fio.out" 2>&1 &
     fio_pid=$!
     pids+=("$fio_pid")
 }
 
 # The same in bursts, for a load that only has to be there for long: it leaves the processors to other tests.
 fio_start_bursts() { fio_start "$@" --thinktime=150ms --thinktime_blocks=64; }
+
+# Lets it end before its time is over. Unlike a signal, this leaves its exit status and its JSON as they would be.
+fio_stop() { : >"$dir/fio.stop"; }
 
 # fio_end KILLS: it met no error, read something back, and lived through at least two kills.
 fio_end() {

@@ -7,7 +7,7 @@
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need python3 nfs-cp
-python3 -c 'import boto3, nbd' 2>/dev/null || skip "no boto3 or libnbd for Python"
+need_python boto3 nbd
 export AWS_EC2_METADATA_DISABLED=true
 
 python3 -B "$(dirname "$0")/${2:?}.py" "$skerry" "$dir" "${3:-}" &

@@ -5,7 +5,7 @@
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need python3
-python3 -c 'import boto3, nbd' 2>/dev/null || skip "no boto3 or libnbd for Python"
+need_python boto3 nbd
 shift
 
 python3 -B "$(dirname "$0")/random_faults.py" "$skerry" "$dir" "" "$@" &

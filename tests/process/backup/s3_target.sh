@@ -5,7 +5,7 @@
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need jq python3 openssl
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 test=$(realpath "$(dirname "$0")/s3_target.py")
 
 server=("${2:-}")

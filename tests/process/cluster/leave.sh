@@ -107,6 +107,7 @@ until_true 10 happened || { cli events --last 500; fail "events do not say what 
 quiet() { [ -z "$(cli status --check)" ]; } # but for moments, as data moves
 until_true 10 quiet || fail "status --check says something though all is well: $(cli status --check)"
 refused 2 "no node answers" "$skerry" --admin "$dir/none" status --check
+fio_stop
 fio_end 2
 until_true 60 is_placed 0 || fail "the new disks do not get their share"
 

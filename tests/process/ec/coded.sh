@@ -83,6 +83,7 @@ for i in 3 4; do
     node_restart $i
     until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
 done
+fio_stop
 fio_end 2
 
 # ---- Small writes that follow each other go together ----

@@ -2,7 +2,7 @@
 # Verified random writes through the very node that is killed: between it and fio stands QEMU's
 # block layer, which reconnects (Debian's fio does not). The node is started again on its ports.
 #
-#   tests/process/failover/kill_served_node.sh BUILD_DIR [SECONDS]
+#   tests/process/failover/kill_served_node.sh BUILD_DIR [SECONDS]     and at least three kills
 . "$(dirname "$0")/../lib.sh"
 seconds=${2:-40}
 need jq fio qemu-storage-daemon
@@ -18,12 +18,12 @@ qemu-storage-daemon \
 pids+=($!)
 until_true 20 qemu-img info "nbd+unix:///vol?socket=$dir/qsd.sock" || fail "qemu-storage-daemon does not listen"
 
-fio_start "nbd+unix:///vol?socket=$dir/qsd.sock" "$seconds"
-sleep 2
+fio_start "nbd+unix:///vol?socket=$dir/qsd.sock" $((seconds + 300))
+sleep 1
 
-end=$((SECONDS + seconds - 6))
+end=$((SECONDS + seconds))
 kills=0
-while [ $SECONDS -lt $end ] && kill -0 $fio_pid 2>/dev/null; do
+while ((SECONDS < end || kills < 3)) && kill -0 $fio_pid 2>/dev/null; do
     node_kill 0
     kills=$((kills + 1))
     sleep 1.5
@@ -31,6 +31,7 @@ while [ $SECONDS -lt $end ] && kill -0 $fio_pid 2>/dev/null; do
     until_true 60 is_whole 1 || fail "not whole 60 s after node 1 came back"
     sleep 3
 done
+fio_stop
 fio_end $kills
 until_true 60 is_whole 0 || fail "not whole in the end"
 kill "${pids[1]}"

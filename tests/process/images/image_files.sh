@@ -13,7 +13,7 @@ cd "$dir"
 SKERRY_ADMIN=$(of 0 admin)
 export SKERRY_ADMIN
 quiet() { "$skerry" "$@" >cli.out 2>&1 || { cat cli.out >&2; fail "skerry $*"; }; }
-same() { cmp "$1" "$2" || fail "$3"; }
+same() { are_same_files "$1" "$2" || fail "$3"; }
 
 # ---- Files and pipes: holes and zeros are neither moved nor kept ----
 

@@ -5,7 +5,7 @@
 #   tests/process/nfs/outgrown.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
 need cc jq python3
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 unshare -m true 2>/dev/null || skip "no mounts of its own"
 
 cc -shared -fPIC -D_GNU_SOURCE -o "$dir/worn.so" "$(dirname "$0")/worn_volumes.c" -ldl

@@ -42,7 +42,7 @@ for pool in copies shards; do
     until_true 120 is_split || fail "$pool is not split"
     same "after a split"
     cli image export "$pool" "$dir/$pool.raw" >/dev/null
-    cmp "$dir/data" "$dir/$pool.raw" || fail "$pool: the export"
+    are_same_files "$dir/data" "$dir/$pool.raw" || fail "$pool: the export"
 done
 
 cli pool convert shards --replicas 2 >/dev/null

@@ -60,6 +60,7 @@ until_true 10 unplaced || fail "health does not say that a pool finds no disks"
 cli pool set one --class none >/dev/null
 until_true 10 eval '! unplaced' || fail "health still says that a pool finds no disks"
 until_true 60 is_whole 0 || { cli status; fail "not whole on all disks"; }
+fio_stop
 fio_end 2
 
 refused 1 "one for each replica" "${ask[@]}" pool set one --replicas 5
@@ -88,6 +89,8 @@ sleep 1
 cli pool set next --pgs 32 | grep -q " placement groups, and is growing to 32" || fail "the groups are not to double"
 doubled() { pool next | jq -e '.pg_count == 32 and .pgs_whole == 32'; }
 until_true 30 doubled || { pool next; fail "the groups do not double"; }
+sleep 1 # for writes to the new groups
+fio_stop
 wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error while groups were split"; }
 jq -r '.jobs[0] | "16 placement groups split; \(.write.total_ios) writes, \(.read.total_ios) verified reads, \(.error) errors; longest write \(.write.clat_ns.max / 1e6 | floor) ms"' "$dir/fio.json"
 qemu-io -f raw -c "read -P 7 0 32M" "$(of 2 nbd)/other" >/dev/null || fail "after the split something is missing"

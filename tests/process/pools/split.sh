@@ -33,6 +33,7 @@ node_kill 3
 sleep 1
 node_restart 3
 until_true 60 has_groups 128 || { cli status; cli pool show many; fail "the groups do not double"; }
+fio_stop
 wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error while groups were split"; }
 until_true 60 settled || { cli status; fail "not whole after the split"; }
 [ "$(groups)" = 128 ] || fail "groups are split again"

@@ -9,7 +9,8 @@ need jq fio
 demo_start --size 256M
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 pgs() { cli -o json meta dump | jq -e --argjson node "${2:-0}" "(.osd | map(select(.node == \$node).id)) as \$own | .pg | $1"; }
-has_teams() { is_whole 0 && is_placed 0 && pgs "map(.in_sync) | unique | length | $1"; }
+# By one dump: a move that begins between two of them makes for many teams, too.
+has_teams() { pgs "all((.in_sync | sort) == (.target | sort)) and (map(.in_sync) | unique | length | $1)" && is_whole 0; }
 is_led_by() { pgs "all(.active and (.primary | IN(\$own[])))" "$1"; }
 moving() { cli -o json pool set default "$@" | jq .moving_pg_replicas; }
 
@@ -38,6 +39,7 @@ node_kill 2
 until_true 30 pgs "all(.active and (.primary | IN(\$own[]) | not))" 3 || fail "nobody stands in for the lead"
 node_restart 2
 until_true 90 is_led_by 3 || fail "the primaries do not return to the lead"
+fio_stop
 wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error"; }
 
 code_of() { cli -o json pool set default "$@" | jq -r '.error | .reason // .code'; }

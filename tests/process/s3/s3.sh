@@ -5,7 +5,7 @@
 #   tests/process/s3/s3.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
 need jq python3
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 
 demo_start --size 2G
 key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/demo.json")

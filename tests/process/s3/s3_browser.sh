@@ -4,7 +4,7 @@
 #   tests/process/s3/s3_browser.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
 need chromium jq
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 
 demo_start --nodes 1 --size 1G
 timeout 150 python3 -B "$(dirname "$0")/s3_browser.py" "$(of 0 s3)" "$(jq -r .s3_key "$dir/demo/demo.json")" \

@@ -4,7 +4,7 @@
 #   tests/process/s3/s3_public.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
 need jq python3 curl
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 export AWS_EC2_METADATA_DISABLED=true
 
 demo_start --size 2G

@@ -5,7 +5,7 @@
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need jq python3 cc
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 here=$(dirname "$0")
 export AWS_EC2_METADATA_DISABLED=true SKERRY=$skerry DEMO=$dir/demo/demo.json PYTHONPATH=$here
 cc -shared -fPIC -o "$dir/ahead.so" "$here/../admin/clock_ahead.c" -ldl

@@ -70,6 +70,7 @@ write() { # until the file is there: 4 KiB, and how long the slowest took in ms
         timeout 30 qemu-io -f raw -c "write -P 7 $((count % 1000 * 64))k 4k" "nbd://$nbd/vm" >>"$dir/write.out" 2>&1 || { echo "failed $count"; return; }
         took=$((($(date +%s%N) - from) / 1000000)) count=$((count + 1))
         [ $took -le $slowest ] || slowest=$took
+        sleep 0.1
     done
     echo "$slowest $count"
 }

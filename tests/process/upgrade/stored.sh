@@ -3,7 +3,7 @@
 # Sourced after lib.sh. $old_level is the feature level of the release that fills it.
 
 need jq curl python3 nbdcopy qemu-io
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 export PYTHONDONTWRITEBYTECODE=1
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # A disk stores the absolute path of its log device. This one stays valid wherever the demo is unpacked, as long as nodes

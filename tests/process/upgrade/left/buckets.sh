@@ -4,7 +4,7 @@
 # shellcheck source=tests/process/upgrade/left/common.sh
 . "$(dirname "$0")/common.sh"
 need qemu-io
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 release_start cd3ead54 --size 1G
 step() { SKERRY=$skerry python3 "$left/buckets.py" "$1" || fail "$1"; }
 

@@ -2,7 +2,7 @@
 # S3 keys of release 0.3 keep their rights, and can be given a policy.
 # shellcheck source=tests/process/upgrade/left/common.sh
 . "$(dirname "$0")/common.sh"
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 release_start cd3ead54 --size 256M
 
 expect() { # KEY:RIGHTS...: on every node, it may (l)ist, (w)rite, and change (s)ettings

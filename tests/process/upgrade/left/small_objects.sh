@@ -2,7 +2,7 @@
 # Small objects of release 0.4 and the new kind are read, copied, replaced and deleted side by side, and return with a rollback.
 # shellcheck source=tests/process/upgrade/left/common.sh
 . "$(dirname "$0")/common.sh"
-python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+need_python boto3
 release_start d7b88dc7 --size 256M
 
 # objects write|verify|shuffle|sum BUCKET...
