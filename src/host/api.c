@@ -1,7 +1,6 @@
 #include "host/api.h"
 
 #include <ctype.h>
-#include <curl/curl.h>
 #include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -15,12 +14,11 @@
 #include "base/key_text.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "host/http.h"
 #include "host/interrupt.h"
 #include "host/login.h"
 #include "io/whole_file.h"
 #include "meta/ref.h"
-
-enum { API_REPLY_MAX = 256 << 20 };
 
 /* For nodes of other machines. */
 static struct {
@@ -28,40 +26,6 @@ static struct {
     const char *ca;
     struct login host; /* of a client host */
 } login;
-
-/* libcurl asks once a second, and when a signal has come. */
-static int api_on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
-{
-    (void)arg, (void)a, (void)b, (void)c, (void)d;
-    return interrupt_has_come();
-}
-
-/* A call ends when the command is interrupted. One that begins after that does not: it tidies up. */
-static void api_watch_call(CURL *curl)
-{
-    if (interrupt_has_come())
-        return;
-    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, api_on_progress);
-    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-}
-
-struct api_buffer {
-    char *text;
-    size_t len;
-};
-
-static size_t api_on_data(char *data, size_t size, size_t count, void *arg)
-{
-    struct api_buffer *b = arg;
-    size_t len = size * count;
-    if (b->len + len > API_REPLY_MAX)
-        return 0;
-    b->text = mem_realloc(b->text, b->len + len + 1);
-    memcpy(b->text + b->len, data, len);
-    b->len += len;
-    b->text[b->len] = '\0';
-    return len;
-}
 
 void api_path(char *dst, size_t dst_size, const char *noun, const char *name)
 {
@@ -73,11 +37,6 @@ void api_path(char *dst, size_t dst_size, const char *noun, const char *name)
         else
             len += (size_t)snprintf(dst + len, dst_size - len, "%%%02X", c);
     }
-}
-
-static bool api_is_url(const char *admin_path)
-{
-    return strstr(admin_path, "://") != NULL;
 }
 
 /* A user's token anywhere in the text, or NULL. It changes the text. */
@@ -149,64 +108,51 @@ int api_login_host(const char *dir, char *url, size_t url_size, struct problem *
     return 0;
 }
 
-/* The node has named its key over an authenticated connection, which says more than a CA and a name. */
-static void api_pin(CURL *curl)
+static int api_unreachable(const struct http_call *call, enum http_result result, struct problem *p)
 {
-    check(curl_easy_setopt(curl, CURLOPT_PINNEDPUBLICKEY, login.host.pin) == CURLE_OK);
-    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
-    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
-    curl_easy_setopt(curl, CURLOPT_CAINFO, NULL);
-    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
-}
+    const char *admin_path = call->server;
 
-static int api_unreachable(CURL *curl, CURLcode code, const char *admin_path, struct problem *p)
-{
-    long os_error = 0;
-    curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &os_error);
-
-    if (code == CURLE_ABORTED_BY_CALLBACK) {
+    if (result == HTTP_INTERRUPTED) {
         problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
-    } else if (code == CURLE_OPERATION_TIMEDOUT) {
+    } else if (result == HTTP_TIMED_OUT) {
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the node at %.100s did not answer in time",
                     admin_path);
         problem_action(p, "check whether the change was made, and try again if not");
-    } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
+    } else if (result == HTTP_NOT_TRUSTED) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_trusted",
                     "the certificate of %.100s is not trusted", admin_path);
-        problem_why(p, "%s",
-                    code == CURLE_SSL_CACERT_BADFILE ? "the --ca file cannot be read"
-                                                     : curl_easy_strerror(code));
+        problem_why(p, "%s", call->why);
         problem_action(p, "save the output of `skerry ca show` on a node, and pass that file to "
                           "--ca. Any name or address that is not the host's own must be listed in "
                           "[tls] `names` in the node file");
-    } else if (api_is_url(admin_path)) {
+    } else if (http_is_url(admin_path)) {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
-        problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));
+        problem_why(p, "%s", call->why);
         problem_action(p, "%s",
                        login.host.url[0] != '\0'
                            ? "try again, and check that no firewall blocks this port"
                            : "check [http] in its node file: `listen` has this address, `tls` and "
                              "`api` are on");
-    } else if (os_error == EACCES || os_error == EPERM) {
+    } else if (call->os_error == EACCES || call->os_error == EPERM) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_permitted", "you are not allowed to use %.100s",
                     admin_path);
         problem_why(p, "only root and the user that the node runs as may use the admin socket");
         problem_action(p, "run the command as that user, or with sudo");
     } else {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
-        problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));
+        problem_why(p, "%s", call->why);
         problem_action(
             p, "start the node (skerry node), or name another one with --dir DIR or --admin PATH");
     }
     return -1;
 }
 
-static int api_take_reply(CURL *curl, const struct api_buffer *b, json_t **reply, struct problem *p)
+static int api_take_reply(const struct http_call *call, json_t **reply, struct problem *p)
 {
-    long status = 0;
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-    json_t *body = b->text != NULL ? json_loadb(b->text, b->len, JSON_DECODE_ANY, NULL) : NULL;
-    enum problem_kind kind = problem_of_http((unsigned)status);
+    json_t *body = call->reply != NULL
+                       ? json_loadb(call->reply, call->reply_len, JSON_DECODE_ANY, NULL)
+                       : NULL;
+    enum problem_kind kind = problem_of_http(call->status);
 
     if (kind != PROBLEM_NONE) {
         problem_of_json(p, kind, json_object_get(body, "error"));
@@ -219,39 +165,51 @@ static int api_take_reply(CURL *curl, const struct api_buffer *b, json_t **reply
     return 0;
 }
 
+struct api_headers {
+    char text[1024];
+    size_t len;
+};
+
+static void api_add_header(struct api_headers *h, const char *start, const char *rest)
+{
+    h->len += (size_t)snprintf(h->text + h->len, sizeof(h->text) - h->len, "%s%s\r\n", start, rest);
+    check(h->len < sizeof(h->text));
+}
+
 /* For events and the audit log. The node does not trust it, and need not: it has asked the kernel
  * who may change things. */
-static struct curl_slist *api_add_user(struct curl_slist *headers)
+static void api_add_user(struct api_headers *h)
 {
     const char *name = getenv("SUDO_USER");
-    char header[80];
+    char cut[41];
 
     if (name == NULL || name[0] == '\0') {
         const struct passwd *user = getpwuid(geteuid());
         name = user != NULL ? user->pw_name : "";
     }
-    snprintf(header, sizeof(header), "Skerry-User: %.40s", name);
-    return name_is_valid(name) ? curl_slist_append(headers, header) : headers;
+    snprintf(cut, sizeof(cut), "%.40s", name);
+    if (name_is_valid(name))
+        api_add_header(h, "Skerry-User: ", cut);
 }
 
-static struct curl_slist *api_headers(void)
+static void api_add_key(struct api_headers *h)
 {
     uint8_t key[16];
-    char hex[33], header[80];
+    char hex[33];
+
     if (getrandom(key, sizeof(key), 0) != sizeof(key))
-        return NULL; /* the node makes one then; only a repeat would not be recognised */
+        return; /* the node makes one then; only a repeat would not be recognised */
     hex_encode(key, sizeof(key), hex, sizeof(hex));
-    snprintf(header, sizeof(header), "Idempotency-Key: %s", hex);
-    return api_add_user(
-        curl_slist_append(curl_slist_append(NULL, header), "Content-Type: application/json"));
+    api_add_header(h, "Idempotency-Key: ", hex);
 }
 
 int api_call(const char *admin_path, const char *method, const char *path, json_t *body,
              uint32_t timeout_s, json_t **reply, struct problem *p)
 {
-    char url[8192];
-    struct api_buffer buffer = {0};
-    bool is_url = api_is_url(admin_path);
+    char full_path[8192];
+    struct api_headers headers = {0};
+    const bool is_url = http_is_url(admin_path);
+
     if (!is_url && strlen(admin_path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path)) {
         json_decref(body);
         problem_set(p, PROBLEM_USAGE, "path_too_long",
@@ -259,44 +217,34 @@ int api_call(const char *admin_path, const char *method, const char *path, json_
         problem_action(p, "choose a shorter path with --admin PATH");
         return -1;
     }
-    size_t host_len = strlen(admin_path);
-    while (is_url && admin_path[host_len - 1] == '/')
-        host_len--;
-    snprintf(url, sizeof(url), "%.*s/api/v1/%s", is_url ? (int)host_len : 13,
-             is_url ? admin_path : "http://skerry", path);
-
-    CURL *curl = curl_easy_init();
-    check(curl != NULL);
-    struct curl_slist *headers = strcmp(method, "GET") != 0 ? api_headers() : api_add_user(NULL);
+    snprintf(full_path, sizeof(full_path), "/api/v1/%s", path);
+    if (strcmp(method, "GET") != 0) {
+        api_add_key(&headers);
+        api_add_header(&headers, "Content-Type: ", "application/json");
+    }
+    api_add_user(&headers);
+    if (is_url && login.header[0] != '\0')
+        api_add_header(&headers, login.header, "");
     char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
     json_decref(body);
 
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    if (!is_url)
-        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, admin_path);
-    if (is_url && login.ca != NULL)
-        curl_easy_setopt(curl, CURLOPT_CAINFO, login.ca);
-    if (is_url && login.host.pin[0] != '\0')
-        api_pin(curl);
-    if (is_url && login.header[0] != '\0')
-        headers = curl_slist_append(headers, login.header);
-    curl_easy_setopt(curl, CURLOPT_PROXY, "");
-    curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    if (text != NULL)
-        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)timeout_s);
-    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, api_on_data);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, &buffer);
-
-    api_watch_call(curl);
-    CURLcode code = curl_easy_perform(curl);
-    int result = code == CURLE_OK ? api_take_reply(curl, &buffer, reply, p)
-                                  : api_unreachable(curl, code, admin_path, p);
-    curl_slist_free_all(headers);
-    curl_easy_cleanup(curl);
-    free(buffer.text);
+    struct http_call call = {
+        .server = admin_path,
+        .method = method,
+        .path = full_path,
+        .headers = headers.text,
+        .body = text,
+        .ca_file = login.ca,
+        /* The node has named its key over an authenticated connection, which says more than a CA. */
+        .pin = login.host.pin[0] != '\0' ? login.host.pin : NULL,
+        .timeout_s = timeout_s,
+        /* A call that begins after an interrupt goes on: it tidies up. */
+        .is_interrupted = interrupt_has_come() ? NULL : interrupt_has_come,
+    };
+    const enum http_result outcome = http_call(&call);
+    const int result = outcome == HTTP_ANSWERED ? api_take_reply(&call, reply, p)
+                                                : api_unreachable(&call, outcome, p);
+    free(call.reply);
     free(text);
     return result;
 }

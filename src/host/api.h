@@ -1,4 +1,4 @@
-/* Lets a tool talk to a node's admin API: libcurl over the unix socket. */
+/* Lets a tool talk to a node's admin API, over its unix socket or HTTPS. */
 
 #ifndef HOST_API_H
 #define HOST_API_H

@@ -25,7 +25,7 @@ void login_reply_put(struct pack *p, const struct login_reply *r)
     free(keys);
 }
 
-/* curl takes any other pin for a file's name, and the token goes into a header. */
+/* The token goes into a header, and only to a pinned key or over loopback. */
 static bool login_is_valid(const struct login *l)
 {
     const bool is_pinned = l->pin[0] != '\0';

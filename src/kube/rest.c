@@ -1,6 +1,6 @@
 #include "kube/rest.h"
 
-#include <curl/curl.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
+#include "host/libcurl.h"
 #include "host/setup.h"
 #include "io/whole_file.h"
 
@@ -59,7 +60,7 @@ static void add_header(struct call *c, const char *prefix, const char *value)
     char *line;
 
     check(asprintf(&line, "%s%s", prefix, value) > 0);
-    c->headers = curl_slist_append(c->headers, line);
+    c->headers = libcurl.slist_append(c->headers, line);
     check(c->headers != NULL);
     free(line);
 }
@@ -107,32 +108,33 @@ static CURLcode send_to(struct call *c, const char *endpoint, long left_ms, bool
     char *url;
 
     check(asprintf(&url, "%.*s%s", base_len, base, c->request->path) > 0);
-    curl_easy_reset(c->curl);
-    curl_easy_setopt(c->curl, CURLOPT_URL, url);
+    libcurl.easy_reset(c->curl);
+    libcurl.easy_setopt(c->curl, CURLOPT_URL, url);
     free(url);
-    curl_easy_setopt(c->curl, CURLOPT_PATH_AS_IS, 1L);
-    curl_easy_setopt(c->curl, CURLOPT_UNIX_SOCKET_PATH, is_socket ? endpoint : NULL);
+    libcurl.easy_setopt(c->curl, CURLOPT_PATH_AS_IS, 1L);
+    libcurl.easy_setopt(c->curl, CURLOPT_UNIX_SOCKET_PATH, is_socket ? endpoint : NULL);
     if (c->client->ca_file != NULL) {
-        curl_easy_setopt(c->curl, CURLOPT_CAINFO, c->client->ca_file);
-        curl_easy_setopt(c->curl, CURLOPT_CAPATH, NULL);
-        curl_easy_setopt(c->curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+        libcurl.easy_setopt(c->curl, CURLOPT_CAINFO, c->client->ca_file);
+        libcurl.easy_setopt(c->curl, CURLOPT_CAPATH, NULL);
+        libcurl.easy_setopt(c->curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
     }
     /* With HTTP/2, a dead connection would be reused after a timeout. */
-    curl_easy_setopt(c->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(c->curl, CURLOPT_PROXY, "");
-    curl_easy_setopt(c->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
-    curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, c->request->method);
-    curl_easy_setopt(c->curl, CURLOPT_HTTPHEADER, c->headers);
+    libcurl.easy_setopt(c->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    libcurl.easy_setopt(c->curl, CURLOPT_PROXY, "");
+    libcurl.easy_setopt(c->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
+    libcurl.easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, c->request->method);
+    libcurl.easy_setopt(c->curl, CURLOPT_HTTPHEADER, c->headers);
     if (c->body != NULL)
-        curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, c->body);
+        libcurl.easy_setopt(c->curl, CURLOPT_POSTFIELDS, c->body);
     /* A server that hangs must leave time for the others. */
-    curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, is_last ? left_ms : (left_ms + 1) / 2);
-    curl_easy_setopt(c->curl, CURLOPT_CONNECTTIMEOUT_MS, is_last ? left_ms : (long)REST_CONNECT_MS);
-    curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_data);
-    curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, c);
+    libcurl.easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, is_last ? left_ms : (left_ms + 1) / 2);
+    libcurl.easy_setopt(c->curl, CURLOPT_CONNECTTIMEOUT_MS,
+                        is_last ? left_ms : (long)REST_CONNECT_MS);
+    libcurl.easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_data);
+    libcurl.easy_setopt(c->curl, CURLOPT_WRITEDATA, c);
     c->reply_len = 0;
-    return curl_easy_perform(c->curl);
+    return libcurl.easy_perform(c->curl);
 }
 
 static void explain_silence(const char *endpoint, CURLcode code, struct problem *p)
@@ -144,7 +146,7 @@ static void explain_silence(const char *endpoint, CURLcode code, struct problem 
                     "the certificate of %.100s is not trusted", endpoint);
     else
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "cannot reach %.100s", endpoint);
-    problem_why(p, "%s", curl_easy_strerror(code));
+    problem_why(p, "%s", libcurl.easy_strerror(code));
 }
 
 /* NULL: a problem. */
@@ -153,7 +155,7 @@ static json_t *parse_reply(struct call *c, const char *endpoint, struct problem 
     json_t *body = json_loadb(c->reply, c->reply_len, 0, NULL);
     long status = 0;
 
-    curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
+    libcurl.easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     c->request->status = (unsigned)status;
     const enum problem_kind kind = problem_of_http(c->request->status);
     if (kind == PROBLEM_NONE && body != NULL)
@@ -224,9 +226,17 @@ int rest_call(struct rest_client *client, struct rest_request *request, json_t *
     struct problem problem;
     json_t *answer = NULL;
 
+    if (libcurl_load(p) < 0) {
+        json_decref(request->body);
+        request->body = NULL;
+        request->status = 0;
+        if (reply != NULL)
+            *reply = NULL;
+        return -1;
+    }
     c.curl = atomic_exchange(&client->idle, NULL);
     if (c.curl == NULL)
-        c.curl = curl_easy_init();
+        c.curl = libcurl.easy_init();
     check(c.curl != NULL);
     c.body = json_dumps(request->body, JSON_COMPACT);
     json_decref(request->body);
@@ -236,9 +246,9 @@ int rest_call(struct rest_client *client, struct rest_request *request, json_t *
     char *endpoints = read_setting(client->endpoints, client->endpoints_file, &problem);
     if (endpoints != NULL && add_headers(&c, &problem) == 0)
         answer = try_endpoints(client, &c, endpoints, &problem);
-    curl_easy_reset(c.curl);
-    curl_easy_cleanup(atomic_exchange(&client->idle, c.curl));
-    curl_slist_free_all(c.headers);
+    libcurl.easy_reset(c.curl);
+    libcurl.easy_cleanup(atomic_exchange(&client->idle, c.curl));
+    libcurl.slist_free_all(c.headers);
     free(endpoints);
     free(c.body);
     free(c.reply);
@@ -255,15 +265,21 @@ int rest_call(struct rest_client *client, struct rest_request *request, json_t *
 
 void rest_close(struct rest_client *client)
 {
-    curl_easy_cleanup(atomic_exchange(&client->idle, NULL));
+    CURL *curl = atomic_exchange(&client->idle, NULL);
+
+    if (curl != NULL)
+        libcurl.easy_cleanup(curl);
 }
 
 char *rest_escape(const char *text)
 {
-    char *escaped = curl_easy_escape(NULL, text, 0);
+    char *escaped = mem_zalloc(3 * strlen(text) + 1), *to = escaped;
 
-    check(escaped != NULL);
-    char *copy = mem_strdup(escaped);
-    curl_free(escaped);
-    return copy;
+    for (; *text != '\0'; text++) {
+        if (isalnum((unsigned char)*text) || strchr("-._~", *text) != NULL)
+            *to++ = *text;
+        else
+            to += snprintf(to, 4, "%%%02X", (unsigned char)*text);
+    }
+    return escaped;
 }

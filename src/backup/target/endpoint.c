@@ -290,13 +290,13 @@ static int parse_endpoint(struct endpoint *e, const char *endpoint, struct probl
         return problem_set(p, PROBLEM_USAGE, "usage", "an S3 target needs --endpoint URL");
     e->scheme = strncasecmp(endpoint, "http://", strlen("http://")) == 0 ? "http://" : "https://";
     const size_t len = strlen(e->scheme);
-    CURLU *parsed = curl_url();
+    CURLU *parsed = libcurl.url();
     const bool is_valid =
         strncasecmp(endpoint, e->scheme, len) == 0 &&
         s3_slice_copy(without_last_slash(endpoint + len), e->host, sizeof(e->host)) &&
         has_only(e->host, LETTERS_AND_DIGITS ".-_:[]") &&
-        curl_url_set(parsed, CURLUPART_URL, endpoint, 0) == CURLUE_OK;
-    curl_url_cleanup(parsed);
+        libcurl.url_set(parsed, CURLUPART_URL, endpoint, 0) == CURLUE_OK;
+    libcurl.url_cleanup(parsed);
     if (is_valid)
         return 0;
     /* It is not repeated, since it may have a password in it. */
@@ -341,7 +341,8 @@ static void endpoint_close(struct backup_target *t)
     struct endpoint *e = endpoint_of(t);
 
     for (size_t i = 0; i < BACKUP_CALLS_MAX; i++)
-        curl_easy_cleanup(e->idle[i]);
+        if (e->idle[i] != NULL)
+            libcurl.easy_cleanup(e->idle[i]);
     if (e->ca_file >= 0)
         close(e->ca_file);
     explicit_bzero(&e->credentials, sizeof(e->credentials));
@@ -368,13 +369,12 @@ int target_open_endpoint(const struct backup_target_config *config, struct backu
     str_copy(e->cluster, sizeof(e->cluster), is_given(config->cluster) ? config->cluster : "");
     e->attempts = config->attempts != 0 ? config->attempts : ATTEMPTS;
     e->timeout_s = config->timeout_s != 0 ? config->timeout_s : TIMEOUT_S;
-    if (parse_url(e, config->url, p) < 0 || parse_endpoint(e, config->endpoint, p) < 0 ||
-        parse_identity(e, config, p) < 0 || keep_ca(e, config->ca_pem, p) < 0) {
+    if (parse_url(e, config->url, p) < 0 || libcurl_load(p) < 0 ||
+        parse_endpoint(e, config->endpoint, p) < 0 || parse_identity(e, config, p) < 0 ||
+        keep_ca(e, config->ca_pem, p) < 0) {
         endpoint_close(&e->target);
         return -1;
     }
-    e->idle[0] = curl_easy_init(); /* The first one sets libcurl up, before there are threads. */
-    check(e->idle[0] != NULL);
     *out = &e->target;
     return 0;
 }

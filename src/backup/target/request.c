@@ -8,6 +8,7 @@
 
 #include "backup/target/request.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -29,6 +30,9 @@ enum {
     TOTAL_PROGRESS_MIN = 16 << 10,
 };
 
+/* The headers of a reply that matter. */
+enum header { HEADER_RANGE, HEADER_ETAG, HEADER_CLUSTER, HEADERS };
+
 /* A request as it is sent, and one attempt at it. */
 struct exchange {
     struct endpoint *endpoint;
@@ -40,6 +44,7 @@ struct exchange {
     size_t sent;
     bool is_overlong; /* the reply was cut off by us */
     char error[CURL_ERROR_SIZE];
+    char headers[HEADERS][128]; /* "" if the reply has none; cut, if longer than any valid one */
 
     /* The attempt's age, and the bytes that the whole target had moved, when its speed was last judged. */
     curl_off_t judged_us;
@@ -137,7 +142,7 @@ static struct curl_slist *headers_build(const struct exchange *s)
     for (const struct s3_pair *h = headers.at; h < headers.at + headers.count; h++) {
         snprintf(line, sizeof(line), "%s: %s", (const char *)h->name.base,
                  (const char *)h->value.base);
-        list = curl_slist_append(list, line);
+        list = libcurl.slist_append(list, line);
         check(list != NULL);
     }
     return list;
@@ -155,6 +160,27 @@ static size_t on_send(char *buf, size_t size, size_t count, void *arg)
         memcpy(buf, (const uint8_t *)body.base + s->sent, len);
     s->sent += len;
     return target_sent(&s->endpoint->target, len) ? len : CURL_READFUNC_ABORT;
+}
+
+static size_t on_header(char *line, size_t size, size_t count, void *arg)
+{
+    static const char *const names[HEADERS] = {"Content-Range:", "ETag:", S3_CLUSTER_HEADER ":"};
+    struct exchange *s = arg;
+    size_t end = size * count;
+
+    if (end >= strlen("HTTP/") && memcmp(line, "HTTP/", strlen("HTTP/")) == 0)
+        memset(s->headers, 0, sizeof(s->headers)); /* An interim reply may have come before. */
+    while (end > 0 && isspace((unsigned char)line[end - 1]))
+        end--;
+    for (size_t i = 0; i < HEADERS; i++) {
+        size_t start = strlen(names[i]);
+        if (end < start || strncasecmp(line, names[i], start) != 0 || s->headers[i][0] != '\0')
+            continue;
+        while (start < end && isblank((unsigned char)line[start]))
+            start++;
+        snprintf(s->headers[i], sizeof(s->headers[i]), "%.*s", (int)(end - start), line + start);
+    }
+    return size * count;
 }
 
 /* libcurl starts again by itself if a connection that it kept turns out to be closed. */
@@ -184,7 +210,7 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
     struct request *r = s->request;
     size_t len = size * count;
 
-    curl_easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    libcurl.easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
     const bool is_data = r->range != NULL && r->status / 100 == 2;
     const size_t space = is_data ? r->range->len - r->range->received : REPLY_MAX - r->reply_len;
     s->is_overlong = len > space;
@@ -210,7 +236,7 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
     curl_off_t age_us = 0;
 
     (void)a, (void)b, (void)c, (void)d;
-    curl_easy_getinfo(s->curl, CURLINFO_TOTAL_TIME_T, &age_us);
+    libcurl.easy_getinfo(s->curl, CURLINFO_TOTAL_TIME_T, &age_us);
     if (age_us - s->judged_us > (curl_off_t)e->timeout_s * 1000000) {
         const uint64_t moved = bytes_moved(e);
         if (moved - s->judged_bytes < (uint64_t)e->timeout_s * TOTAL_PROGRESS_MIN)
@@ -228,19 +254,19 @@ static void set_connection(const struct exchange *s)
     const struct endpoint *e = s->endpoint;
     char ca_path[64];
 
-    curl_easy_setopt(s->curl, CURLOPT_PROXY, "");
-    curl_easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(s->curl, CURLOPT_PATH_AS_IS, 1L);
-    curl_easy_setopt(s->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(s->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
-    curl_easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)e->timeout_s);
-    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_TIME, (long)e->timeout_s);
-    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_LIMIT, (long)PROGRESS_MIN);
-    curl_easy_setopt(s->curl, CURLOPT_BUFFERSIZE, 64L << 10);
+    libcurl.easy_setopt(s->curl, CURLOPT_PROXY, "");
+    libcurl.easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(s->curl, CURLOPT_PATH_AS_IS, 1L);
+    libcurl.easy_setopt(s->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    libcurl.easy_setopt(s->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
+    libcurl.easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)e->timeout_s);
+    libcurl.easy_setopt(s->curl, CURLOPT_LOW_SPEED_TIME, (long)e->timeout_s);
+    libcurl.easy_setopt(s->curl, CURLOPT_LOW_SPEED_LIMIT, (long)PROGRESS_MIN);
+    libcurl.easy_setopt(s->curl, CURLOPT_BUFFERSIZE, 64L << 10);
     if (e->ca_file >= 0) {
         snprintf(ca_path, sizeof(ca_path), "/proc/self/fd/%d", e->ca_file);
-        curl_easy_setopt(s->curl, CURLOPT_CAINFO, ca_path);
-        curl_easy_setopt(s->curl, CURLOPT_CAPATH, NULL);
+        libcurl.easy_setopt(s->curl, CURLOPT_CAINFO, ca_path);
+        libcurl.easy_setopt(s->curl, CURLOPT_CAPATH, NULL);
     }
 }
 
@@ -252,43 +278,35 @@ static CURLcode perform(struct exchange *s)
     char url[sizeof("https://") + sizeof(e->host) + sizeof(s->path)];
 
     snprintf(url, sizeof(url), "%s%s%s", e->scheme, e->host, s->path);
-    curl_easy_reset(s->curl);
+    libcurl.easy_reset(s->curl);
     set_connection(s);
-    curl_easy_setopt(s->curl, CURLOPT_URL, url);
-    curl_easy_setopt(s->curl, CURLOPT_CUSTOMREQUEST, r->method);
-    curl_easy_setopt(s->curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(s->curl, CURLOPT_ERRORBUFFER, s->error);
-    curl_easy_setopt(s->curl, CURLOPT_WRITEFUNCTION, on_receive);
-    curl_easy_setopt(s->curl, CURLOPT_WRITEDATA, s);
-    curl_easy_setopt(s->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl_easy_setopt(s->curl, CURLOPT_XFERINFODATA, s);
-    curl_easy_setopt(s->curl, CURLOPT_NOPROGRESS, 0L);
+    libcurl.easy_setopt(s->curl, CURLOPT_URL, url);
+    libcurl.easy_setopt(s->curl, CURLOPT_CUSTOMREQUEST, r->method);
+    libcurl.easy_setopt(s->curl, CURLOPT_HTTPHEADER, headers);
+    libcurl.easy_setopt(s->curl, CURLOPT_ERRORBUFFER, s->error);
+    libcurl.easy_setopt(s->curl, CURLOPT_HEADERFUNCTION, on_header);
+    libcurl.easy_setopt(s->curl, CURLOPT_HEADERDATA, s);
+    libcurl.easy_setopt(s->curl, CURLOPT_WRITEFUNCTION, on_receive);
+    libcurl.easy_setopt(s->curl, CURLOPT_WRITEDATA, s);
+    libcurl.easy_setopt(s->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    libcurl.easy_setopt(s->curl, CURLOPT_XFERINFODATA, s);
+    libcurl.easy_setopt(s->curl, CURLOPT_NOPROGRESS, 0L);
     if (strcmp(r->method, "PUT") == 0) {
-        curl_easy_setopt(s->curl, CURLOPT_UPLOAD, 1L);
-        curl_easy_setopt(s->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.len);
-        curl_easy_setopt(s->curl, CURLOPT_READFUNCTION, on_send);
-        curl_easy_setopt(s->curl, CURLOPT_READDATA, s);
-        curl_easy_setopt(s->curl, CURLOPT_SEEKFUNCTION, on_seek);
-        curl_easy_setopt(s->curl, CURLOPT_SEEKDATA, s);
+        libcurl.easy_setopt(s->curl, CURLOPT_UPLOAD, 1L);
+        libcurl.easy_setopt(s->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.len);
+        libcurl.easy_setopt(s->curl, CURLOPT_READFUNCTION, on_send);
+        libcurl.easy_setopt(s->curl, CURLOPT_READDATA, s);
+        libcurl.easy_setopt(s->curl, CURLOPT_SEEKFUNCTION, on_seek);
+        libcurl.easy_setopt(s->curl, CURLOPT_SEEKDATA, s);
     }
     e->target.requests++;
     s->judged_us = 0;
     s->judged_bytes = bytes_moved(e);
-    const CURLcode code = curl_easy_perform(s->curl);
-    curl_easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
-    curl_easy_setopt(s->curl, CURLOPT_ERRORBUFFER, NULL);
-    curl_slist_free_all(headers);
+    const CURLcode code = libcurl.easy_perform(s->curl);
+    libcurl.easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    libcurl.easy_setopt(s->curl, CURLOPT_ERRORBUFFER, NULL);
+    libcurl.slist_free_all(headers);
     return code;
-}
-
-/* "" if the reply has none. */
-static const char *header_of(const struct exchange *s, const char *name)
-{
-    struct curl_header *header;
-
-    return curl_easy_header(s->curl, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK
-               ? header->value
-               : "";
 }
 
 /* The reply says that it has the bytes that were asked for, or ends where the object does. */
@@ -296,7 +314,7 @@ static bool has_content_range(const struct exchange *s)
 {
     const struct backup_range *range = s->request->range;
     const uint64_t end = range->offset + range->received;
-    const char *stated = header_of(s, "Content-Range");
+    const char *stated = s->headers[HEADER_RANGE];
     char expected[96];
     uint64_t size;
 
@@ -311,12 +329,12 @@ static bool is_whole_object(const struct exchange *s)
 {
     const struct request *r = s->request;
 
-    return r->status == 200 && r->range->offset == 0 && header_of(s, "Content-Range")[0] == '\0';
+    return r->status == 200 && r->range->offset == 0 && s->headers[HEADER_RANGE][0] == '\0';
 }
 
 static bool has_other_etag(const struct exchange *s)
 {
-    const char *etag = header_of(s, "ETag");
+    const char *etag = s->headers[HEADER_ETAG];
 
     etag += etag[0] == '"';
     return s->md5_hex[0] != '\0' && strspn(etag, "0123456789abcdefABCDEF") == 32 &&
@@ -350,7 +368,7 @@ static int judge_reply(struct exchange *s, bool *may_retry, struct problem *p)
     if (r->range != NULL && !is_whole_object(s))
         return unreachable(s, "it sent the wrong range", p);
     r->has_other_etag = has_other_etag(s);
-    if (e->cluster[0] != '\0' && strcmp(header_of(s, S3_CLUSTER_HEADER), e->cluster) == 0)
+    if (e->cluster[0] != '\0' && strcmp(s->headers[HEADER_CLUSTER], e->cluster) == 0)
         e->target.is_own = true;
     return 0;
 }
@@ -371,7 +389,7 @@ static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
     if (code == CURLE_ABORTED_BY_CALLBACK)
         snprintf(s->error, sizeof(s->error), "less than %d KiB a second were transferred for %u s",
                  TOTAL_PROGRESS_MIN >> 10, s->endpoint->timeout_s);
-    const char *why = s->error[0] != '\0' ? s->error : curl_easy_strerror(code);
+    const char *why = s->error[0] != '\0' ? s->error : libcurl.easy_strerror(code);
     if (!*may_retry) {
         unreachable(s, why, p);
         problem_action(p, "check the endpoint's name, or give the certificate of its CA");
@@ -411,17 +429,17 @@ static CURL *handle_take(struct endpoint *e)
 
     for (size_t i = 0; i < BACKUP_CALLS_MAX && curl == NULL; i++)
         curl = atomic_exchange(&e->idle[i], NULL);
-    curl = curl != NULL ? curl : curl_easy_init();
+    curl = curl != NULL ? curl : libcurl.easy_init();
     check(curl != NULL);
     return curl;
 }
 
 static void handle_return(struct endpoint *e, CURL *curl)
 {
-    curl_easy_reset(curl); /* Its callbacks point into the finished exchange. */
+    libcurl.easy_reset(curl); /* Its callbacks point into the finished exchange. */
     for (size_t i = 0; i < BACKUP_CALLS_MAX && curl != NULL; i++)
         curl = atomic_exchange(&e->idle[i], curl);
-    curl_easy_cleanup(curl);
+    libcurl.easy_cleanup(curl);
 }
 
 int endpoint_send(struct endpoint *e, struct request *r, struct problem *p)

@@ -5,11 +5,10 @@
 #ifndef BACKUP_TARGET_REQUEST_H
 #define BACKUP_TARGET_REQUEST_H
 
-#include <curl/curl.h>
-
 #include "backup/target/internal.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "host/libcurl.h"
 
 enum {
     ENDPOINT_PREFIX_MAX = 200, /* so that a page of a listing fits the XML parser's limit */

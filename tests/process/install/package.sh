@@ -22,6 +22,7 @@ skerry=$root/usr/bin/skerry
 unit=$root/usr/lib/systemd/system/skerry.service
 dpkg-deb -f "$dir"/made/skerry_*.deb Depends | grep -q libsqlite3 || fail "the package names no libraries"
 dpkg-deb -f "$dir"/made/skerry_*.deb Depends | grep -q ca-certificates || fail "the package lacks the CAs for HTTPS targets"
+dpkg-deb -f "$dir"/made/skerry_*.deb Depends | grep -q libcurl || fail "the package lacks libcurl, which is loaded on demand"
 "$skerry" node --check "$root/etc/skerry/node.conf" >/dev/null || fail "its node file is wrong"
 for page in "$root"/usr/share/man/man?/*; do
     man --warnings=w -l "$page" >"$dir/page" 2>"$dir/page.all" || fail "man -l $page"

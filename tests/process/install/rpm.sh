@@ -15,7 +15,7 @@ unshare --mount true 2>/dev/null || skip "mount namespaces are refused"
 package=$(echo "$dir"/made/skerry-*.rpm)
 rpmlint --config "$top/deploy/package/rpmlint.toml" "$package" || fail "rpmlint"
 requires=$(rpm -qp --requires "$package")
-[[ $requires = *libsqlite3.so* && $requires = *ca-certificates* ]] || fail "it requires only: $requires"
+[[ $requires = *libsqlite3.so* && $requires = *libcurl.so.4* && $requires = *ca-certificates* ]] || fail "it requires only: $requires"
 scripts=$(rpm -qp --scripts "$package")
 for script in postinst prerm postrm; do
     [[ $scripts = *"$(cat "$top/deploy/package/$script")"* ]] || fail "rpmbuild has changed $script"
