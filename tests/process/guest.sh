@@ -109,6 +109,12 @@ unpack() { # FROM INTO
     ldconfig -r "$1" 2>/dev/null || true
 }
 
+# Unpacking a module, and checking its signature and its types, takes an emulated kernel longer than loading it.
+plain_modules() { # ROOT
+    find "$1/usr/lib/modules" -name '*.ko.xz' -exec xz -d {} + &&
+        find "$1/usr/lib/modules" -name '*.ko' -exec strip --strip-debug --remove-section=.BTF {} +
+}
+
 # The first programs: busybox, the modules without which there is no disk, and how to go on from it.
 first_stage() { # ROOT INTO
     local version module
@@ -119,7 +125,7 @@ first_stage() { # ROOT INTO
     for module in $first_modules; do
         modprobe -d "$1" -S "$version" --show-depends "$module"
     done | awk '$1 == "insmod" && !seen[$2]++ { print $2 }' | while read -r module; do
-        xz -dcf "$module" >"$2/lib/$(basename "$module" .xz)" && basename "$module" .xz
+        cp "$module" "$2/lib" && basename "$module"
     done >"$2/modules"
     cat >"$2/init" <<'INIT'
 #!/bin/busybox sh
@@ -175,7 +181,7 @@ SECOND
 
 prepare() {
     local key work size
-    key=$(declare -f fetch unpack first_stage; echo "$packages $unneeded $first_modules $kernel_package")
+    key=$(declare -f fetch unpack plain_modules first_stage; echo "$packages $unneeded $first_modules $kernel_package")
     [ "$(cat "$kept/key" 2>/dev/null)" != "$key" ] || return 0
     echo "Making a guest in $kept" >&2
     rm -rf "$kept/key" "$kept"/work.*
@@ -184,7 +190,7 @@ prepare() {
     fetch "$work/packages"
     unpack "$work/packages" "$work/root" && mv "$work"/root/boot/vmlinuz-* "$kept/kernel" && rm -r "$work/root/boot" &&
         (cd "$work"/root/usr/lib/modules/*/kernel && rm -rf sound drivers/{gpu,"$no_drivers",scsi,net/ethernet,media,usb,hid}) &&
-        first_stage "$work/root" "$work/first" &&
+        plain_modules "$work/root" && first_stage "$work/root" "$work/first" &&
         (cd "$work/first" && find . | cpio -o -H newc --quiet) >"$kept/first.cpio" &&
         size=$(du -sk "$work/root" | cut -f1) && rm -f "$kept/root.img" &&
         mke2fs -q -t ext4 -O ^has_journal -E root_owner=0:0 -d "$work/root" "$kept/root.img" $((size * 5 / 4 + 65536))k &&
@@ -194,7 +200,7 @@ prepare() {
     [ $rc = 0 ] || { echo "error: no guest could be made of Debian's packages" >&2; exit 1; }
 }
 
-for tool in qemu-system-x86_64 cpio mke2fs depmod apt-get xz; do
+for tool in qemu-system-x86_64 cpio mke2fs depmod apt-get xz strip; do
     command -v $tool >/dev/null || skip "no $tool"
 done
 mkdir -p "$kept"
@@ -245,11 +251,15 @@ port status "file,path=$dir/status"
 cat "$dir/output" &
 reader=$!
 # cx16=off: an interrupt just after an emulated cmpxchg16b can find garbage in the flags, and the kernel panics.
+cpu=max,la57=off,smap=off,smep=off,pcid=off,cx16=off
+# QEMU emulates `rep movsb` byte by byte, and wide registers with their saved state slowly.
+cpu=$cpu,erms=off,fsrm=off,avx=off,avx2=off,fma=off,f16c=off,vaes=off,xsave=off,mpx=off,pku=off
+no_hardening="mitigations=off nokaslr init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off"
 # norandmaps: QEMU reuses translated code only at the same address, so it would translate libc again for every process.
 qemu-system-x86_64 -M q35,usb=off,sata=off,smbus=off -accel tcg,thread=multi,tb-size=512 -smp 1 -m 1024 \
-    -cpu max,la57=off,smap=off,smep=off,pcid=off,cx16=off -nodefaults -no-user-config -display none -no-reboot \
+    -cpu "$cpu" -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$kept/kernel" -initrd "$dir/initrd" \
-    -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=$tsc net.ifnames=0 \
+    -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check $no_hardening audit=0 tsc=$tsc net.ifnames=0 \
         norandmaps cryptomgr.notests guest_address=$address guest_udev=$udev guest_systemd=$systemd \
         ${systemd:+SYSTEMD_UNIT_PATH=/etc/systemd/system:/x/units}" \
     -serial "file:$dir/console" -drive "file=$kept/root.img,format=raw,if=virtio,readonly=on,file.locking=off" \

@@ -24,7 +24,8 @@ cli 1 image attach pve/disk n1 >/dev/null
 cli 1 image create "long-$(printf '%0123d' 0)" 32M >/dev/null
 
 mkdir -p "$dir"/files/{lib,bin,node}
-cp "$skerry" "$(command -v mkfs.xfs)" "$dir/files/bin"
+strip -o "$dir/files/bin/skerry" "$skerry"
+cp "$(command -v mkfs.xfs)" "$dir/files/bin"
 ldd "$dir"/files/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u | xargs cp -L -t "$dir/files/lib"
 cp -L /lib64/ld-linux-x86-64.so.2 "$dir/files/ld.so"
 cp "$dir"/n1/{identity,ports,host-key,node-keys} "$dir/files/node"

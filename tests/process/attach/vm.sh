@@ -52,7 +52,7 @@ mkdir -p "$dir/vm/first" "$dir/vm/run"
 cp "$here"/vm_guest/{init,write.sh} "$dir/vm/first"
 { cat "$kept/first.cpio" && (cd "$dir/vm/first" && find . | cpio -o -H newc -R 0:0 --quiet); } >"$dir/vm/initrd"
 cp "$kept/kernel" "$dir/vm/kernel"
-boot="console=ttyS0 quiet panic=-1 no_timer_check mitigations=off"
+boot="console=ttyS0 quiet panic=-1 no_timer_check mitigations=off cryptomgr.notests"
 machine=(-accel tcg -cpu max -m 256 -nodefaults -display none -no-reboot -kernel "$dir/vm/kernel" -initrd "$dir/vm/initrd"
     -append "$boot")
 
