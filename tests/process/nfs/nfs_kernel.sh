@@ -5,6 +5,7 @@
 #   tests/process/nfs/nfs_kernel.sh BUILD_DIR [COUNT [STEPS [3|4.1|4.2]]]
 #
 # COUNT names are in the folder that is listed (default 20000). Of run.sh's steps, those are run that match STEPS.
+# SKERRY_TREE names the source folders that tar and git work on. It must include src/volume/fs, as "src" does.
 #
 # With version 4.2, SKERRY_SUITES=DIR adds two suites, which take much longer: DIR/fsx, and DIR/pjdfstest, a checkout that
 # has its program. Both programs must be linked statically.
@@ -28,7 +29,8 @@ if [ "${4:-}" = 4.2 ]; then # the guest lacks these programs, so they bring thei
     done
     [ -z "${SKERRY_SUITES:-}" ] || cp -r "$SKERRY_SUITES/fsx" "$SKERRY_SUITES/pjdfstest" "$dir/files"
 fi
-tar -C "$here/../../.." -cf "$dir/files/source.tar" --owner=0 --group=0 src/base src/store src/volume README.md
+read -r -a tree <<<"${SKERRY_TREE:-src/base src/volume/fs}"
+tar -C "$here/../../.." -cf "$dir/files/source.tar" --owner=0 --group=0 "${tree[@]}" README.md
 echo "$count" >"$dir/files/count"
 echo "${3:-.}" >"$dir/files/steps"
 echo "${4:-3}" >"$dir/files/version"

@@ -85,11 +85,19 @@ long_listing() {
     [ "$(ls -l /a/names | grep -c stay)" = "$count" ]
 }
 
+unpack_during_failure() { # PREFIX
+    local n=0
+    while [ -e /tmp/failing ]; do
+        mkdir "$1-$((++n))" && tar -xf /x/source.tar -C "$1-$n" src/volume || return
+    done
+}
+
 # A node is killed and comes back while files are unpacked, others written, and names come and go; then all is there.
 killed() { # INDEX
-    local pids="" pid rc=0 folder=killed-$1
+    local pids="" pid rc=0 folder=killed-$1 copy
     mkdir "/a/$folder"
-    tar -xf /x/source.tar -C "/a/$folder" src/volume &
+    touch /tmp/failing
+    unpack_during_failure "/a/$folder/copy" &
     pids="$!"
     /x/random_io "$RANDOM" 600 "/a/$folder-random" &
     pids="$pids $!"
@@ -99,8 +107,10 @@ killed() { # INDEX
     host kill "$1" >/dev/null
     sleep 2
     host start "$1" >/dev/null
+    rm /tmp/failing
     for pid in $pids; do wait "$pid" || rc=1; done
-    tar -df /x/source.tar -C "/b/$folder" src/volume && [ $rc = 0 ]
+    for copy in "/b/$folder"/copy-*; do tar -df /x/source.tar -C "$copy" src/volume || rc=1; done
+    return $rc
 }
 
 # Neither rpcbind nor statd runs here.
