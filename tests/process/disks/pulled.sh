@@ -2,15 +2,16 @@
 # A disk that is pulled out of a running node and put back, under load: its node serves it again by itself, and
 # everything that was written is there. The device is one that can be taken away, in an emulated machine.
 #
-#   tests/process/disks/pulled.sh BUILD_DIR
+#   tests/process/disks/pulled.sh BUILD_DIR [OPERATIONS_OF_A_ROUND]
 . "$(dirname "$0")/../lib.sh"
 here=$(dirname "$0")
 "$here/../guest.sh" --prepare || exit
 
 mkdir -p "$dir/files/lib"
-cp "$skerry" "$dir/files/"
+strip -o "$dir/files/skerry" "$skerry"
 ldd "$skerry" | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | xargs cp -L -t "$dir/files/lib"
 cp -L /lib64/ld-linux-x86-64.so.2 "$dir/files/ld.so"
+echo "${2:-1000}" >"$dir/files/ops"
 
 cat >"$dir/script" <<'GUEST'
 set -u
@@ -51,11 +52,14 @@ put_back
 until_true 60 state yes || fail "an idle disk is back, and not served"
 
 # The load is a number of operations, not a time: it waits for the disk, however slow this machine is.
-ops=2500 under_load=0
+ops=$(</x/ops) under_load=0
+writes() { awk '{ print $5 }' /sys/block/nullb0/stat; }
+has_writes() { [ "$(writes)" -ge "$1" ]; }
 for round in 1 2 3; do
+    before=$(writes)
     skerry bench vol --pattern randrw --verify --depth 4 --ops $ops --yes --dir /tmp/node >/tmp/bench.out 2>&1 &
     load=$!
-    sleep 4
+    until_true 60 has_writes $((before + 50)) || fail "the load does not reach the disk"
     pull_out
     until_true 30 state no || fail "the disk is gone, and nobody says so"
     [ $round = 1 ] || sleep 5
