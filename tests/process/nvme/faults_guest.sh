@@ -40,10 +40,19 @@ start_load() {
     fio=$!
     makes_progress
 }
-reads_of() { awk '{ sum += $1 } END { print sum }' "/sys/block/$(basename "${device[$1]}" n1)"c*/stat; }
-has_read() { ! kill -0 "$fio" || [ "$(reads_of "$1")" -ge "$2" ]; }
+# Sets $reads. It is polled throughout a fault, so it starts no process.
+count_reads() { # FILE_SYSTEM
+    local name=${device[$1]##*/} stat count
+    reads=0
+    for stat in "/sys/block/${name%n1}"c*/stat; do read -r count _ <"$stat" && reads=$((reads + count)); done
+}
+has_read() { ! kill -0 "$fio" || { count_reads "$1"; [ $reads -ge "$2" ]; }; }
 makes_progress() {
-    local ext4=$(($(reads_of ext4) + 128)) xfs=$(($(reads_of xfs) + 128))
+    local ext4 xfs
+    count_reads ext4
+    ext4=$((reads + 128))
+    count_reads xfs
+    xfs=$((reads + 128))
     eventually has_read ext4 $ext4 && eventually has_read xfs $xfs && kill -0 "$fio"
 }
 stop_load() {
