@@ -100,10 +100,7 @@ static void luv_halt(struct loop *base)
         luv_watch_close(&container_of(pos, struct os_listener, link)->watch);
     list_for_each (pos, &l->os.conns)
         luv_watch_close(&container_of(pos, struct os_conn, link)->watch);
-    while (!list_empty(&l->watches)) {
-        struct luv_watch *w = container_of(l->watches.next, struct luv_watch, link);
-        luv_watch_close(&w);
-    }
+    luv_watches_close(l);
     uv_close((uv_handle_t *)&l->wake, NULL);
     uv_close((uv_handle_t *)&l->timer, NULL);
     uv_run(&l->uv, UV_RUN_DEFAULT);
@@ -187,7 +184,7 @@ int loop_uv_create(struct loop **out, uint32_t entries)
 
     struct luv_loop *l = mem_zalloc(sizeof(*l));
     *out = NULL;
-    list_init(&l->watches);
+    l->watches_fd = -1;
     int err = os_loop_init(&l->os, &luv_backend);
     if (err == 0 && (err = uv_start(l)) != 0) {
         loop_base_kill(&l->os.base);

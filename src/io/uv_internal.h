@@ -48,7 +48,9 @@ struct luv_loop {
     _Atomic(struct luv_work *) works_done; /* pushed by the threads; the newest first */
     struct threads threads;
     uint32_t works_busy;
-    struct list watches; /* on descriptors of the caller */
+
+    uv_poll_t watches; /* watches_fd */
+    int watches_fd;    /* an epoll for descriptors of the caller; -1 before the first */
 };
 
 /* What libuv knows about a socket. It outlives the connection or listener by one turn. */
@@ -58,8 +60,6 @@ struct luv_watch {
     struct os_conn *conn;
     struct os_listener *listener;
     struct list accepts; /* struct loop_op */
-    struct loop_op *op;  /* of a descriptor of the caller: done when that is ready */
-    struct list link;    /* in luv_loop.watches, with `op` */
 };
 
 enum luv_kind {
@@ -94,7 +94,7 @@ struct luv_state {
         struct { /* connect */
             struct sockaddr_in6 addr;
         };
-        struct luv_watch *watch; /* NULL: it is done */
+        int watched_fd; /* -1: it is done */
     };
 } __attribute__((may_alias));
 
@@ -130,6 +130,9 @@ void luv_works_drain(struct luv_loop *l);
 
 /* Let libuv forget the socket; its descriptor may be closed at once. */
 void luv_watch_close(struct luv_watch **watch);
+
+/* Ends all watches of the caller's descriptors, without results. */
+void luv_watches_close(struct luv_loop *l);
 
 /* The back end's table, by part. */
 void luv_readv(struct loop *l, struct loop_op *op, struct loop_file *f, const struct iovec *iov,

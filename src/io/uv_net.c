@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include "base/pool.h"
@@ -15,11 +16,12 @@
  * is ready and nobody waits.
  */
 
+enum { WATCHES_AT_ONCE = 64 };
+
 /* ---- Watches ---- */
 
 static void conn_on_ready(struct os_conn *c);
 static void listener_on_ready(struct os_listener *s);
-static void watch_finish(struct luv_watch *w, int result);
 
 static void watch_on_event(uv_poll_t *poll, int status, int events)
 {
@@ -29,9 +31,7 @@ static void watch_on_event(uv_poll_t *poll, int status, int events)
     if (status < 0)
         w->events = 0; /* libuv stopped polling because the socket has an error; the op that is
                         * tried gets it */
-    if (w->op != NULL)
-        watch_finish(w, 0);
-    else if (w->conn != NULL)
+    if (w->conn != NULL)
         conn_on_ready(w->conn);
     else
         listener_on_ready(w->listener);
@@ -67,17 +67,14 @@ static int watch_open(struct loop *l, struct luv_watch **out, int fd)
         return err;
     }
     list_init(&w->accepts);
-    list_init(&w->link);
     *out = w;
     return 0;
 }
 
 void luv_watch_close(struct luv_watch **watch)
 {
-    if (*watch != NULL) {
-        list_remove(&(*watch)->link);
+    if (*watch != NULL)
         uv_close((uv_handle_t *)&(*watch)->poll, watch_free);
-    }
     *watch = NULL;
 }
 
@@ -325,33 +322,81 @@ void luv_send(struct loop *l, struct loop_op *op, struct loop_conn *base, const 
 
 /* ---- Descriptors of the caller ---- */
 
-static void watch_finish(struct luv_watch *w, int result)
-{
-    struct loop_op *op = w->op;
+/*
+ * A bell is watched anew after each ring, and may be closed in between. libuv would need six system
+ * calls for that. So these descriptors have an epoll of their own, in which an entry that has fired
+ * stays, disabled, until it is watched again or its file is closed.
+ */
 
-    luv_watch_close(&luv_state(op)->watch);
+static void watch_finish(struct loop_op *op, int result)
+{
+    luv_state(op)->watched_fd = -1;
     os_finish(os_loop(op->loop), op, result);
+}
+
+static void watches_on_event(uv_poll_t *poll, int status, int events)
+{
+    const struct luv_loop *l = container_of(poll, struct luv_loop, watches);
+    struct epoll_event ready[WATCHES_AT_ONCE];
+
+    check(status == 0 && events == UV_READABLE);
+    const int count = epoll_wait(l->watches_fd, ready, WATCHES_AT_ONCE, 0);
+    for (int i = 0; i < count; i++)
+        watch_finish(ready[i].data.ptr, 0);
+}
+
+static int watches_open(struct luv_loop *l)
+{
+    if (l->watches_fd >= 0)
+        return 0;
+    const int fd = epoll_create1(EPOLL_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    const int err = uv_poll_init(&l->uv, &l->watches, fd);
+    if (err != 0) {
+        close(fd);
+        return err;
+    }
+    l->watches_fd = fd;
+    check(uv_poll_start(&l->watches, UV_READABLE, watches_on_event) == 0);
+    return 0;
+}
+
+void luv_watches_close(struct luv_loop *l)
+{
+    if (l->watches_fd < 0)
+        return;
+    uv_close((uv_handle_t *)&l->watches, NULL);
+    close(l->watches_fd);
+    l->watches_fd = -1;
+}
+
+static int watch_arm(const struct luv_loop *l, struct loop_op *op, int fd)
+{
+    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = op};
+
+    if (epoll_ctl(l->watches_fd, EPOLL_CTL_MOD, fd, &event) == 0)
+        return 0;
+    return errno == ENOENT && epoll_ctl(l->watches_fd, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
 void luv_watch(struct loop *l, struct loop_op *op, int fd)
 {
     struct luv_state *s = luv_state(op);
+    int err = watches_open(luv_loop(l));
 
     s->kind = LUV_WATCH;
-    s->watch = NULL;
-    int err = watch_open(l, &s->watch, fd);
-    if (err != 0) {
-        os_finish(os_loop(l), op, err);
-        return;
-    }
-    s->watch->op = op;
-    list_push(&luv_loop(l)->watches, &s->watch->link);
-    watch_set(s->watch, UV_READABLE);
+    s->watched_fd = fd;
+    if (err != 0 || (err = watch_arm(luv_loop(l), op, fd)) != 0)
+        watch_finish(op, err);
 }
 
 void luv_watch_end(struct loop *l, struct loop_op *op)
 {
-    (void)l;
-    if (luv_state(op)->watch != NULL)
-        watch_finish(luv_state(op)->watch, -ECANCELED);
+    const int fd = luv_state(op)->watched_fd;
+
+    if (fd < 0)
+        return;
+    (void)epoll_ctl(luv_loop(l)->watches_fd, EPOLL_CTL_DEL, fd, NULL);
+    watch_finish(op, -ECANCELED);
 }

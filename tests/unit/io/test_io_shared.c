@@ -70,6 +70,25 @@ static void watch_a_bell(enum loop_kind kind)
     assert_int_equal(done_count, 2);
     assert_int_equal(op.result, -ECANCELED);
 
+    /* A bell that has rung is closed, but lives on in a peer. A new one gets its number. */
+    loop_watch(loop, &op, bell);
+    shared_bell_ring(bell);
+    run_ms(2000);
+    assert_int_equal(done_count, 3);
+    const int old = dup(bell), fresh = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    assert_int_equal(dup2(fresh, bell), bell);
+    close(fresh);
+    loop_watch(loop, &op, bell);
+    shared_bell_ring(old);
+    run_ms(20);
+    assert_int_equal(done_count, 3);
+    shared_bell_ring(bell);
+    run_ms(2000);
+    assert_int_equal(done_count, 4);
+    assert_int_equal(op.result, 0);
+    close(old);
+
+    shared_bell_silence(bell);
     loop_watch(loop, &op, bell); /* the loop ends first */
     run_ms(20);
     loop_destroy(loop);
