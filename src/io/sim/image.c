@@ -9,7 +9,7 @@
 
 /*
  * Images of files. An image shares durable pages with its file and with the files that it was put
- * into; a version with two owners never changes. Open pages are few, and are copied.
+ * into. Open pages are few, and are copied.
  */
 
 struct image_page {
@@ -41,11 +41,18 @@ static struct image_open *image_find_open(struct sim_image *i, uint64_t index)
     return NULL;
 }
 
-static uint8_t *open_add(struct image_open *o)
+static void open_add(struct image_open *o, const uint8_t *page)
 {
     o->contents = mem_realloc(o->contents, (o->count + 1) * sizeof(*o->contents));
-    o->contents[o->count] = sim_version_new(NULL);
-    return o->contents[o->count++]->own;
+    o->contents[o->count++] = sim_version_new(page);
+}
+
+static void open_add_copy(struct image_open *o, const struct sim_version *v)
+{
+    uint8_t page[SIM_PAGE_BYTES];
+
+    sim_version_read(v, page);
+    open_add(o, page);
 }
 
 static struct image_open *image_add_open(struct sim_image *i, uint64_t index,
@@ -57,19 +64,27 @@ static struct image_open *image_add_open(struct sim_image *i, uint64_t index,
     }
     struct image_open *o = &i->open[i->open_count++];
     *o = (struct image_open){.index = index};
-    uint8_t *content = open_add(o);
-    memset(content, 0, SIM_PAGE_BYTES);
-    if (durable != NULL)
-        memcpy(content, durable->data, SIM_PAGE_BYTES);
+    open_add_copy(o, durable);
     return o;
+}
+
+static void image_add_durable(struct sim_image *i, const struct sim_group *g)
+{
+    for (uint32_t k = 0; k < SIM_GROUP_PAGES; k++) {
+        const struct sim_page *p = g->pages[k];
+        if (p == NULL || p->durable == NULL)
+            continue;
+        p->durable->refs++;
+        i->pages[i->pages_count++] = (struct image_page){p->index, p->durable};
+    }
 }
 
 static void image_add_dirty(struct sim_image *i, const struct sim_page *p)
 {
-    struct image_open *o = image_add_open(i, p->link.key, p->durable);
+    struct image_open *o = image_add_open(i, p->index, p->durable);
 
     for (const struct sim_version *v = p->oldest; v != NULL; v = v->next)
-        memcpy(open_add(o), v->data, SIM_PAGE_BYTES);
+        open_add_copy(o, v);
     o->cached = o->count - 1;
 }
 
@@ -82,13 +97,13 @@ static void image_add_write(struct sim_image *i, const struct sim_inode *n, cons
     for (uint64_t index = c.offset / SIM_PAGE_BYTES; index <= last; index++) {
         struct image_open *o = image_find_open(i, index);
         if (o == NULL) {
-            struct hash_link *l = hash_find(&n->pages, index);
-            o = image_add_open(i, index,
-                               l == NULL ? NULL : container_of(l, struct sim_page, link)->durable);
+            const struct sim_page *p = sim_page_find(n, index);
+            o = image_add_open(i, index, p == NULL ? NULL : p->durable);
         }
-        uint8_t *content = open_add(o);
-        memcpy(content, o->contents[o->count - 2]->data, SIM_PAGE_BYTES);
-        sim_content_copy_page(&c, index, SIM_SECTORS_ALL, content);
+        uint8_t page[SIM_PAGE_BYTES];
+        sim_version_read(o->contents[o->count - 1], page);
+        sim_content_copy_page(&c, index, SIM_SECTORS_ALL, page);
+        open_add(o, page);
     }
     if (i->size < c.offset + c.len)
         i->size = c.offset + c.len;
@@ -102,15 +117,10 @@ struct sim_image *sim_image_take(struct sim_host *h, const char *path)
         return NULL;
     struct sim_image *i = mem_zalloc(sizeof(*i));
     i->size = n->size;
-    i->pages = mem_zalloc(n->pages.count * sizeof(*i->pages));
-    for (uint64_t b = 0; b <= n->pages.mask; b++) {
-        for (struct hash_link *l = n->pages.buckets[b]; l != NULL; l = l->next) {
-            struct sim_version *v = container_of(l, struct sim_page, link)->durable;
-            if (v == NULL)
-                continue;
-            v->refs++;
-            i->pages[i->pages_count++] = (struct image_page){l->key, v};
-        }
+    i->pages = mem_realloc(NULL, n->groups.count * SIM_GROUP_PAGES * sizeof(*i->pages));
+    for (uint64_t b = 0; b <= n->groups.mask; b++) {
+        for (struct hash_link *l = n->groups.buckets[b]; l != NULL; l = l->next)
+            image_add_durable(i, container_of(l, struct sim_group, link));
     }
     list_for_each (pos, &n->dirty)
         image_add_dirty(i, container_of(pos, struct sim_page, dirty));
@@ -161,14 +171,14 @@ uint32_t sim_image_cached(const struct sim_image *i, uint32_t open)
 static struct sim_version *open_choose(const struct image_open *o,
                                        const struct sim_page_choice *choice)
 {
-    struct sim_version *v = sim_version_new(o->contents[o->count - 1]->data);
+    const struct sim_version *sectors[SIM_PAGE_SECTORS];
 
-    for (uint32_t i = 0; choice != NULL && i < SIM_PAGE_SECTORS; i++) {
-        check(choice->sectors[i] < o->count);
-        memcpy(sim_version_change(v) + i * SIM_SECTOR_BYTES,
-               o->contents[choice->sectors[i]]->data + i * SIM_SECTOR_BYTES, SIM_SECTOR_BYTES);
+    for (uint32_t i = 0; i < SIM_PAGE_SECTORS; i++) {
+        const uint32_t chosen = choice != NULL ? choice->sectors[i] : o->count - 1;
+        check(chosen < o->count);
+        sectors[i] = o->contents[chosen];
     }
-    return v;
+    return sim_version_mix(sectors);
 }
 
 static void image_put_open(struct sim_host *h, struct sim_inode *n, const struct image_open *o,

@@ -27,22 +27,34 @@ static uint64_t pages_of(uint64_t bytes)
 
 /* ---- Pages ---- */
 
-static struct sim_page *page_find(const struct sim_inode *n, uint64_t index)
+static struct sim_group *group_find(const struct sim_inode *n, uint64_t index)
 {
-    struct hash_link *l = hash_find(&n->pages, index);
+    struct hash_link *l = hash_find(&n->groups, index / SIM_GROUP_PAGES);
 
-    return l == NULL ? NULL : container_of(l, struct sim_page, link);
+    return l == NULL ? NULL : container_of(l, struct sim_group, link);
+}
+
+struct sim_page *sim_page_find(const struct sim_inode *n, uint64_t index)
+{
+    const struct sim_group *g = group_find(n, index);
+
+    return g == NULL ? NULL : g->pages[index % SIM_GROUP_PAGES];
 }
 
 struct sim_page *sim_page_get(struct sim_host *h, struct sim_inode *n, uint64_t index)
 {
-    struct sim_page *p = page_find(n, index);
+    struct sim_group *g = group_find(n, index);
 
+    if (g == NULL) {
+        g = mem_zalloc(sizeof(*g));
+        hash_insert(&n->groups, &g->link, index / SIM_GROUP_PAGES);
+    }
+    struct sim_page *p = g->pages[index % SIM_GROUP_PAGES];
     if (p != NULL)
         return p;
-    p = mem_zalloc(sizeof(*p));
+    p = g->pages[index % SIM_GROUP_PAGES] = mem_zalloc(sizeof(*p));
+    p->index = index;
     list_init(&p->dirty);
-    hash_insert(&n->pages, &p->link, index);
     if (index >= n->reserved_pages) {
         n->charged_pages++;
         h->disk.used_pages++;
@@ -57,7 +69,7 @@ static void page_make_hole(struct sim_host *h, struct sim_inode *n, struct sim_p
         return;
     p->is_hole = true;
     h->disk.used_pages--;
-    if (p->link.key < n->reserved_pages)
+    if (p->index < n->reserved_pages)
         n->reserved_holes++;
     else
         n->charged_pages--;
@@ -69,7 +81,7 @@ static void page_fill_hole(struct sim_host *h, struct sim_inode *n, struct sim_p
         return;
     p->is_hole = false;
     h->disk.used_pages++;
-    if (p->link.key < n->reserved_pages)
+    if (p->index < n->reserved_pages)
         n->reserved_holes--;
     else
         n->charged_pages++;
@@ -78,18 +90,16 @@ static void page_fill_hole(struct sim_host *h, struct sim_inode *n, struct sim_p
 /* A write to it takes no more. */
 static bool page_has_room(const struct sim_inode *n, uint64_t index)
 {
-    const struct sim_page *p = page_find(n, index);
+    const struct sim_page *p = sim_page_find(n, index);
 
     return p != NULL ? !p->is_hole : index < n->reserved_pages;
 }
 
-static const uint8_t *page_content(const struct sim_page *p)
+static const struct sim_version *page_content(const struct sim_page *p)
 {
     if (p == NULL)
-        return sim_zeros;
-    if (p->newest != NULL)
-        return p->newest->data;
-    return p->durable != NULL ? p->durable->data : sim_zeros;
+        return NULL;
+    return p->newest != NULL ? p->newest : p->durable;
 }
 
 static void page_free(struct sim_host *h, struct sim_inode *n, struct sim_page *p)
@@ -101,12 +111,12 @@ static void page_free(struct sim_host *h, struct sim_inode *n, struct sim_page *
     }
     sim_version_put(p->durable);
     page_fill_hole(h, n, p);
-    if (p->link.key >= n->reserved_pages) {
+    if (p->index >= n->reserved_pages) {
         n->charged_pages--;
         h->disk.used_pages--;
     }
     list_remove(&p->dirty);
-    hash_remove(&n->pages, &p->link);
+    group_find(n, p->index)->pages[p->index % SIM_GROUP_PAGES] = NULL;
     free(p);
 }
 
@@ -157,7 +167,7 @@ struct sim_inode *sim_inode_create(struct sim_host *h, bool is_dir)
     n->refs = 1;
     n->number = ++h->disk.inode_last;
     n->is_dir = is_dir;
-    hash_init(&n->pages, 16);
+    hash_init(&n->groups, 16);
     list_init(&n->dirty);
     list_init(&n->writes);
     list_init(&n->in_disk);
@@ -167,26 +177,22 @@ struct sim_inode *sim_inode_create(struct sim_host *h, bool is_dir)
 
 typedef void page_visit(struct sim_host *h, struct sim_inode *n, struct sim_page *p);
 
-/* An image of the file may share it. */
-static uint8_t *page_change_durable(struct sim_page *p)
+static void page_replace_durable(struct sim_page *p, const uint8_t *page)
 {
-    if (p->durable == NULL || p->durable->refs > 1) {
-        struct sim_version *own = sim_version_new(p->durable ? p->durable->data : sim_zeros);
-        sim_version_put(p->durable);
-        p->durable = own;
-    }
-    return sim_version_change(p->durable);
+    sim_version_put(p->durable);
+    p->durable = sim_version_new(page);
 }
 
 /* In an order of no meaning: the visits must not depend on each other. */
 static void inode_visit(struct sim_host *h, struct sim_inode *n, uint64_t from, page_visit *visit)
 {
-    for (uint64_t i = 0; i <= n->pages.mask; i++) {
-        struct hash_link *next;
-        for (struct hash_link *l = n->pages.buckets[i]; l != NULL; l = next) {
-            next = l->next;
-            if (l->key >= from)
-                visit(h, n, container_of(l, struct sim_page, link));
+    for (uint64_t b = 0; b <= n->groups.mask; b++) {
+        for (struct hash_link *l = n->groups.buckets[b]; l != NULL; l = l->next) {
+            struct sim_page **pages = container_of(l, struct sim_group, link)->pages;
+            for (uint32_t i = 0; i < SIM_GROUP_PAGES; i++) {
+                if (pages[i] != NULL && l->key * SIM_GROUP_PAGES + i >= from)
+                    visit(h, n, pages[i]);
+            }
         }
     }
 }
@@ -194,6 +200,12 @@ static void inode_visit(struct sim_host *h, struct sim_inode *n, uint64_t from, 
 void sim_inode_clear(struct sim_host *h, struct sim_inode *n)
 {
     inode_visit(h, n, 0, page_free);
+    for (uint64_t b = 0; b <= n->groups.mask; b++) {
+        for (struct hash_link *l; (l = n->groups.buckets[b]) != NULL;) {
+            hash_remove(&n->groups, l);
+            free(container_of(l, struct sim_group, link));
+        }
+    }
 }
 
 void sim_inode_put(struct sim_host *h, struct sim_inode *n)
@@ -203,20 +215,20 @@ void sim_inode_put(struct sim_host *h, struct sim_inode *n)
         return;
 
     check(list_empty(&n->writes));
-    inode_visit(h, n, 0, page_free);
-    check(n->pages.count == 0 && n->charged_pages == 0 && n->reserved_holes == 0);
+    sim_inode_clear(h, n);
+    check(n->groups.count == 0 && n->charged_pages == 0 && n->reserved_holes == 0);
     h->disk.used_pages -= n->reserved_pages;
     list_remove(&n->in_disk);
-    hash_deinit(&n->pages);
+    hash_deinit(&n->groups);
     free(n);
 }
 
 static void page_count(struct sim_host *h, struct sim_inode *n, struct sim_page *p)
 {
-    if (p->is_hole && p->link.key < n->reserved_pages) {
+    if (p->is_hole && p->index < n->reserved_pages) {
         n->reserved_holes++;
         h->disk.used_pages--;
-    } else if (!p->is_hole && p->link.key >= n->reserved_pages) {
+    } else if (!p->is_hole && p->index >= n->reserved_pages) {
         n->charged_pages++;
         h->disk.used_pages++;
     }
@@ -276,6 +288,16 @@ void sim_content_copy_page(const struct sim_content *c, uint64_t index, unsigned
     }
 }
 
+/* Where a page's bytes from `pos` on lie, if they are in one piece; else NULL. */
+static uint8_t *iov_page(const struct iovec *iov, int iov_count, uint64_t pos)
+{
+    for (int i = 0; i < iov_count; pos -= iov[i++].iov_len) {
+        if (pos < iov[i].iov_len)
+            return iov[i].iov_len - pos >= SIM_PAGE_BYTES ? (uint8_t *)iov[i].iov_base + pos : NULL;
+    }
+    return NULL;
+}
+
 static void inode_put_page(struct sim_host *h, struct sim_inode *n, const struct sim_content *c,
                            uint64_t index, unsigned sectors, struct sim_mark *mark)
 {
@@ -283,11 +305,18 @@ static void inode_put_page(struct sim_host *h, struct sim_inode *n, const struct
     uint64_t end = (index + 1) * SIM_PAGE_BYTES;
     bool is_whole = sectors == SIM_SECTORS_ALL && c->offset <= end - SIM_PAGE_BYTES &&
                     end <= c->offset + c->len;
-    struct sim_version *v = sim_version_new(is_whole ? NULL : page_content(p));
+    const uint8_t *bytes =
+        is_whole ? iov_page(c->iov, c->iov_count, end - SIM_PAGE_BYTES - c->offset) : NULL;
+    uint8_t page[SIM_PAGE_BYTES];
 
+    if (bytes == NULL) {
+        if (!is_whole)
+            sim_version_read(page_content(p), page);
+        sim_content_copy_page(c, index, sectors, page);
+        bytes = page;
+    }
     page_fill_hole(h, n, p);
-    sim_content_copy_page(c, index, sectors, sim_version_change(v));
-    sim_page_add(n, p, v, mark);
+    sim_page_add(n, p, sim_version_new(bytes), mark);
     if (end > c->offset + c->len)
         end = c->offset + c->len;
     if (n->size < end)
@@ -360,7 +389,7 @@ void sim_inode_flush(struct sim_host *h, struct sim_inode *n, uint64_t seq)
         if (v == NULL)
             continue;
         page_make_durable(p, v);
-        if (p->newest == NULL && p->link.key >= pages_of(n->size))
+        if (p->newest == NULL && p->index >= pages_of(n->size))
             page_free(h, n, p);
     }
     n->size_durable = n->size;
@@ -372,7 +401,7 @@ void sim_inode_write_through(struct sim_inode *n, const struct sim_content *c,
     uint64_t end = pages_of(c->offset + c->len);
 
     for (uint64_t i = c->offset / SIM_PAGE_BYTES; i < end; i++) {
-        struct sim_page *p = page_find(n, i);
+        struct sim_page *p = sim_page_find(n, i);
         struct sim_version *v = p == NULL ? NULL : p->oldest;
         while (v != NULL && v->mark != mark)
             v = v->next;
@@ -392,12 +421,12 @@ static void page_discard(struct sim_host *h, struct sim_inode *n, struct sim_pag
         page_make_hole(h, n, p);
     if (how == STAYS)
         return;
-    struct sim_version *v = sim_version_new(how == ZEROS ? sim_zeros : NULL);
+    uint8_t garbage[SIM_PAGE_BYTES];
     for (uint32_t at = 0; how == GARBAGE && at < SIM_PAGE_BYTES; at += sizeof(uint64_t)) {
         uint64_t x = prng_next(&s->world);
-        memcpy(v->own + at, &x, sizeof(x));
+        memcpy(garbage + at, &x, sizeof(x));
     }
-    sim_page_add(n, p, v, mark);
+    sim_page_add(n, p, sim_version_new(how == GARBAGE ? garbage : NULL), mark);
 }
 
 /* A page that was neither written nor reserved is a hole already. */
@@ -405,7 +434,7 @@ void sim_inode_discard(struct sim_host *h, struct sim_inode *n, uint64_t offset,
                        struct sim_mark *mark, bool is_part)
 {
     for (uint64_t i = offset / SIM_PAGE_BYTES; i < (offset + len) / SIM_PAGE_BYTES; i++) {
-        if (page_find(n, i) == NULL && i >= n->reserved_pages)
+        if (sim_page_find(n, i) == NULL && i >= n->reserved_pages)
             continue;
         if (!is_part || prng_chance(&h->sim->world, 1, 2))
             page_discard(h, n, sim_page_get(h, n, i), mark);
@@ -447,8 +476,12 @@ void sim_inode_read(const struct sim_inode *n, const struct iovec *iov, int iov_
         uint64_t at = offset + pos;
         uint64_t in_page = at % SIM_PAGE_BYTES;
         uint64_t part = SIM_PAGE_BYTES - in_page < len - pos ? SIM_PAGE_BYTES - in_page : len - pos;
-        const uint8_t *data = page_content(page_find(n, at / SIM_PAGE_BYTES));
-        sim_iov_put(iov, iov_count, pos, data + in_page, part);
+        const struct sim_version *v = page_content(sim_page_find(n, at / SIM_PAGE_BYTES));
+        uint8_t *whole = part == SIM_PAGE_BYTES ? iov_page(iov, iov_count, pos) : NULL;
+        uint8_t page[SIM_PAGE_BYTES];
+        sim_version_read(v, whole != NULL ? whole : page);
+        if (whole == NULL)
+            sim_iov_put(iov, iov_count, pos, page + in_page, part);
         pos += part;
     }
 }
@@ -462,15 +495,15 @@ uint64_t sim_inode_readable(const struct sim_inode *n, uint64_t offset, uint64_t
 
 /* ---- Power loss ---- */
 
-static const uint8_t *page_candidate(const struct sim_page *p, uint64_t i)
+static const struct sim_version *page_candidate(const struct sim_page *p, uint64_t i)
 {
     const struct sim_version *v = p->oldest;
 
     if (i == 0)
-        return p->durable != NULL ? p->durable->data : sim_zeros;
+        return p->durable;
     for (; i > 1; i--)
         v = v->next;
-    return v->data;
+    return v;
 }
 
 enum { OLD, NEW, BETWEEN, TORN, HOWS };
@@ -485,12 +518,10 @@ static void page_power_loss(struct sim_host *h, struct sim_page *p)
                      : how == NEW ? candidates - 1
                                   : prng_below(&s->world, candidates);
 
-    struct sim_version *kept = sim_version_new(page_candidate(p, whole));
-    for (unsigned i = 0; how == TORN && i < SIM_PAGE_SECTORS; i++) {
-        const uint8_t *from = page_candidate(p, prng_below(&s->world, candidates));
-        memcpy(sim_version_change(kept) + i * SIM_SECTOR_BYTES, from + i * SIM_SECTOR_BYTES,
-               SIM_SECTOR_BYTES);
-    }
+    const struct sim_version *sectors[SIM_PAGE_SECTORS];
+    for (unsigned i = 0; i < SIM_PAGE_SECTORS; i++)
+        sectors[i] = page_candidate(p, how == TORN ? prng_below(&s->world, candidates) : whole);
+    struct sim_version *kept = sim_version_mix(sectors);
     kept->mark = sim_mark_new(0);
     p->newest->next = kept;
     p->newest = kept;
@@ -500,11 +531,15 @@ static void page_power_loss(struct sim_host *h, struct sim_page *p)
 
 static void page_zero_tail(struct sim_inode *n)
 {
-    struct sim_page *p = page_find(n, n->size / SIM_PAGE_BYTES);
+    struct sim_page *p = sim_page_find(n, n->size / SIM_PAGE_BYTES);
     uint64_t in_page = n->size % SIM_PAGE_BYTES;
+    uint8_t page[SIM_PAGE_BYTES];
 
-    if (p != NULL && p->durable != NULL)
-        memset(page_change_durable(p) + in_page, 0, SIM_PAGE_BYTES - in_page);
+    if (p == NULL || p->durable == NULL)
+        return;
+    sim_version_read(p->durable, page);
+    memset(page + in_page, 0, SIM_PAGE_BYTES - in_page);
+    page_replace_durable(p, page);
 }
 
 void sim_inode_power_loss(struct sim_host *h, struct sim_inode *n)
@@ -525,19 +560,23 @@ void sim_inode_power_loss(struct sim_host *h, struct sim_inode *n)
 void sim_inode_flip(struct sim_host *h, struct sim_inode *n, uint64_t bit)
 {
     struct sim_page *p = sim_page_get(h, n, bit / 8 / SIM_PAGE_BYTES);
+    uint8_t page[SIM_PAGE_BYTES];
 
-    page_change_durable(p)[bit / 8 % SIM_PAGE_BYTES] ^= (uint8_t)(1u << bit % 8);
+    sim_version_read(p->durable, page);
+    page[bit / 8 % SIM_PAGE_BYTES] ^= (uint8_t)(1u << bit % 8);
+    page_replace_durable(p, page);
 }
 
 static void page_truncate(struct sim_host *h, struct sim_inode *n, struct sim_page *p)
 {
-    uint64_t start = p->link.key * SIM_PAGE_BYTES;
+    uint64_t start = p->index * SIM_PAGE_BYTES;
     uint64_t keep = n->size > start ? n->size - start : 0;
+    uint8_t page[SIM_PAGE_BYTES];
 
-    struct sim_version *v = sim_version_new(page_content(p));
-    memset(sim_version_change(v) + keep, 0, SIM_PAGE_BYTES - keep);
+    sim_version_read(page_content(p), page);
+    memset(page + keep, 0, SIM_PAGE_BYTES - keep);
     struct sim_mark *mark = sim_mark_new(++h->disk.seq);
-    sim_page_add(n, p, v, mark);
+    sim_page_add(n, p, sim_version_new(page), mark);
     sim_mark_put(mark);
 }
 
@@ -549,7 +588,7 @@ static void inode_shrink(struct sim_host *h, struct sim_inode *n, uint64_t size)
 
     n->size = size;
     for (uint64_t i = size / SIM_PAGE_BYTES; i < end; i++) {
-        struct sim_page *p = page_find(n, i);
+        struct sim_page *p = sim_page_find(n, i);
         if (p != NULL)
             page_truncate(h, n, p);
     }
@@ -568,7 +607,7 @@ static uint64_t inode_unreserved(const struct sim_inode *n, uint64_t pages)
 
 static void page_fill_reserved(struct sim_host *h, struct sim_inode *n, struct sim_page *p)
 {
-    if (p->link.key < pages_of(n->size))
+    if (p->index < pages_of(n->size))
         page_fill_hole(h, n, p);
 }
 

@@ -26,6 +26,7 @@ enum {
     SIM_SECTOR_BYTES = 512,
     SIM_PAGE_SECTORS = SIM_PAGE_BYTES / SIM_SECTOR_BYTES,
     SIM_SECTORS_ALL = (1 << SIM_PAGE_SECTORS) - 1,
+    SIM_GROUP_PAGES = 32,
     SIM_VERSIONS_MAX = 16, /* unflushed contents of one page; beyond, the oldest is written back */
     SIM_NAMES_MAX = 16384, /* names on one host */
     SIM_NAME_OPS_MAX = 1024,   /* name changes not yet durable; beyond, the oldest becomes so */
@@ -155,17 +156,24 @@ struct sim_version {
     struct sim_mark *mark;
     uint32_t refs; /* of its page, and of images */
     bool lost;     /* a flush that covered it failed: no later one will save it */
-    const uint8_t *data;
-    uint8_t *own; /* the same; NULL: `data` are sim_zeros */
+    uint8_t lines_count;
+    uint64_t lines;  /* a bit for each 64th of the page that is not zeros */
+    uint8_t bytes[]; /* of those */
 };
 
 struct sim_page {
-    struct hash_link link;       /* in sim_inode.pages, keyed by page number */
+    uint64_t index;
     struct list dirty;           /* in sim_inode.dirty while it has versions */
     struct sim_version *durable; /* NULL: zeros */
     struct sim_version *oldest, *newest;
     uint32_t versions_count;
     bool is_hole; /* its room was given back: the next write to it takes some again */
+};
+
+/* Neighbours are used together, so they are found together. It stays until its inode is cleared. */
+struct sim_group {
+    struct hash_link link; /* in sim_inode.groups, keyed by index / SIM_GROUP_PAGES */
+    struct sim_page *pages[SIM_GROUP_PAGES];
 };
 
 struct sim_inode {
@@ -177,7 +185,7 @@ struct sim_inode {
     uint64_t reserved_pages; /* counted as used from 0 on, written or not */
     uint64_t charged_pages;  /* written pages above those, but holes */
     uint64_t reserved_holes; /* holes below: not counted as used */
-    struct hash pages;
+    struct hash groups;
     struct list dirty;
     struct list writes; /* struct sim_op under way */
     struct sim_file *locked_by;
@@ -417,9 +425,10 @@ void sim_iov_get(const struct iovec *iov, int iov_count, uint64_t pos, void *dst
 void sim_iov_put(const struct iovec *iov, int iov_count, uint64_t pos, const void *src, size_t len);
 
 /* version.c */
-extern const uint8_t sim_zeros[SIM_PAGE_BYTES];
-struct sim_version *sim_version_new(const uint8_t *content); /* NULL: the caller writes all of it */
-uint8_t *sim_version_change(struct sim_version *v);          /* its bytes, which nobody shares */
+/* NULL stands for zeros, as a page and as a version that is read. */
+struct sim_version *sim_version_new(const uint8_t *page);
+struct sim_version *sim_version_mix(const struct sim_version *const sectors[SIM_PAGE_SECTORS]);
+void sim_version_read(const struct sim_version *v, uint8_t *page);
 void sim_version_put(struct sim_version *v);
 struct sim_mark *sim_mark_new(uint64_t seq);
 void sim_mark_put(struct sim_mark *m);
@@ -428,6 +437,7 @@ void sim_mark_put(struct sim_mark *m);
 struct sim_inode *sim_inode_create(struct sim_host *h, bool is_dir);
 void sim_inode_put(struct sim_host *h, struct sim_inode *n);
 void sim_inode_clear(struct sim_host *h, struct sim_inode *n); /* no page is left */
+struct sim_page *sim_page_find(const struct sim_inode *n, uint64_t index);
 struct sim_page *sim_page_get(struct sim_host *h, struct sim_inode *n, uint64_t index);
 /* One more content of the page, the newest. */
 void sim_page_add(struct sim_inode *n, struct sim_page *p, struct sim_version *v,
