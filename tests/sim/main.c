@@ -32,7 +32,6 @@
  */
 
 #include <errno.h>
-#include <malloc.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -496,8 +495,6 @@ int main(int argc, char **argv)
 
     if (!parse_options(argc, argv, &o))
         return 2;
-    mallopt(M_MMAP_THRESHOLD, 1 << 30); /* a node's pools come and go with every restart */
-    mallopt(M_TRIM_THRESHOLD, 1 << 30);
     sqlite3_config(SQLITE_CONFIG_SINGLETHREAD); /* a world is one thread */
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     if (o.self_test)

@@ -369,7 +369,6 @@ struct run {
 
     /* checks.c */
     uint32_t checks_count;
-    const void *memory_end; /* of the heap, when it was last measured */
     bool has_defrag;
     bool has_busy_disks;
     struct run_commit {

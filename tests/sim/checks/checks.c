@@ -1,11 +1,9 @@
 #include "tests/sim/checks/checks.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <raft.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/pool.h"
 #include "client/internal.h"
@@ -18,6 +16,7 @@
 #include "tests/sim/cluster/view.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/checks/stripes.h"
+#include "tests/sim/memory.h"
 
 enum {
     OP_AGE_S = 30,
@@ -595,18 +594,11 @@ static void check_limits(struct run *r, struct osd *o)
         run_fail(r, "osd.%u: what is on its way out piles up", o->config.id);
 }
 
-/* malloc() walks all that is free to answer: it is asked when it has taken more from the kernel,
- * and else every 10 s. */
 static void check_memory(struct run *r)
 {
-    const void *end = sbrk(0);
+    const uint64_t used = memory_used_bytes(), disks = sim_contents_bytes();
+    const uint64_t mib = used > disks ? (used - disks) >> 20 : 0;
 
-    if (end == r->memory_end && r->checks_count % 500 != 0)
-        return;
-    r->memory_end = end;
-    uint64_t used = mallinfo2().uordblks, disks = sim_contents_bytes();
-    uint64_t mib =
-        used > disks ? (used - disks) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
     const uint64_t per_osd = MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) +
