@@ -344,11 +344,9 @@ static void compare_begin_anywhere(struct osd_compare *c, uint64_t now)
 static uint64_t compare_pause_ns(const struct osd_compare *c)
 {
     struct store_status st;
-    uint64_t pgs = 1;
+    const uint64_t pgs = c->osd->pgs.count + 1;
 
     store_status(c->osd->store, &st);
-    list_for_each (pos, &c->osd->pgs_list)
-        pgs++;
     uint64_t steps = st.objects / WIRE_COMPARE_MAX + 2 * pgs;
     uint64_t ms = c->osd->scrub_period_s * 1000 / steps;
     ms = ms < STEP_MS_MIN ? STEP_MS_MIN : ms > STEP_MS_MAX ? STEP_MS_MAX : ms;
