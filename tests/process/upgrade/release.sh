@@ -25,6 +25,7 @@ release_files() {
 }
 
 # Sets $old to the program of $release. It is built once, below the build directory, and without optimisation: compiling costs more than running.
+# Any build type but Debug adds LTO, which generates code twice.
 release_program() {
     local tree=$build/release-$release
     if [ -n "${SKERRY_RELEASES:-}" ]; then
@@ -38,7 +39,9 @@ release_program() {
         need git cmake ninja
         rm -rf "$tree"
         release_files "$tree"
-        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O0 -DNDEBUG" -DSKERRY_TESTS=OFF &&
+        mkdir "$tree/build"
+        cp -a "$build/raft-0.15.0" "$tree/build" # from 0.5 on it would be fetched, and tests have no network
+        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG="-O0 -DNDEBUG -w -pipe" -DSKERRY_TESTS=OFF &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi
     exec 9>&-
