@@ -18,11 +18,11 @@ all_whole() {
 }
 
 for round in $(seq "$rounds"); do
-    "$stall" --write --dir "$(of 0 dir)" --image vol --journal "$dir/journal" --seconds 12 --depth 16 \
+    "$stall" --write --dir "$(of 0 dir)" --image vol --journal "$dir/journal" --seconds 8 --depth 16 \
         --blocks 16384 --drain 90 >"$dir/write.out" 2>"$dir/write.log" &
     write_pid=$!
     pids+=("$write_pid")
-    sleep 4
+    sleep 2
     # One kill for all three: they die within a moment of each other.
     kill -KILL "$(node_pid "$(of 0 dir)")" "$(node_pid "$(of 1 dir)")" "$(node_pid "$(of 2 dir)")"
     sleep 1
