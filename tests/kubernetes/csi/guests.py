@@ -42,10 +42,18 @@ def start_storage(more_conf=""):
     return nodes
 
 
+def libraries_of(program):
+    loaded = []
+    if program == SKERRY:  # which loads libcurl on demand
+        known = dict(re.findall(r"(\S+) \(.* => (\S+)", run("/sbin/ldconfig", "-p")))
+        loaded.append(known.get("libcurl-gnutls.so.4") or known["libcurl.so.4"])
+    return loaded + re.findall(r"(/\S+) \(", run("ldd", program, *loaded))
+
+
 def copy_programs(root, *names):
     """These programs of the host, with their libraries."""
     for program in (SKERRY if name == "skerry" else shutil.which(name) for name in names):
-        libraries = {path: root / path[1:] for path in re.findall(r"(/\S+) \(", run("ldd", program))}
+        libraries = {path: root / path[1:] for path in libraries_of(program)}
         for source, copy in {program: root / "bin" / os.path.basename(program), **libraries}.items():
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, copy)
