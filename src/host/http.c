@@ -1,6 +1,5 @@
 #include "host/http.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
@@ -18,12 +17,12 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "host/http_reply.h"
 #include "io/lookup.h"
 #include "io/wait.h"
 
 enum {
-    HTTP_REPLY_MAX = 256 << 20,
-    HTTP_LINE_MAX = 16 << 10,
+    HTTP_RECEIVE_SIZE = 16 << 10,
     HTTP_LOOK_MS = 1000,
     HTTP_NEXT_ADDRESS_MS = 200, /* an address that stays silent so long gets a rival */
 };
@@ -37,9 +36,7 @@ struct http {
     int fd;
     gnutls_session_t tls; /* NULL: plain */
     gnutls_certificate_credentials_t trust;
-    bool is_at_end;
-    size_t in_start, in_end; /* what has been received, and not yet taken */
-    char in[HTTP_LINE_MAX];
+    struct http_reply reply;
 };
 
 static bool http_fail(struct http *h, enum http_result result, const char *why)
@@ -57,9 +54,11 @@ static bool http_fail_os(struct http *h, int error)
     return false;
 }
 
-static bool http_malformed(struct http *h)
+static bool http_may_go_on(struct http *h)
 {
-    return http_fail(h, HTTP_FAILED, "the reply is not valid HTTP");
+    if (h->call->is_interrupted != NULL && h->call->is_interrupted())
+        return http_fail(h, HTTP_INTERRUPTED, "interrupted");
+    return monotonic_ms() < h->deadline_ms || http_fail(h, HTTP_TIMED_OUT, "timed out");
 }
 
 /* It may return early, with no event. */
@@ -67,10 +66,8 @@ static bool http_poll(struct http *h, struct pollfd *fds, nfds_t count, uint64_t
 {
     const uint64_t now_ms = monotonic_ms();
 
-    if (h->call->is_interrupted != NULL && h->call->is_interrupted())
-        return http_fail(h, HTTP_INTERRUPTED, "interrupted");
-    if (now_ms >= h->deadline_ms)
-        return http_fail(h, HTTP_TIMED_OUT, "timed out");
+    if (!http_may_go_on(h))
+        return false;
     const uint64_t left_ms = h->deadline_ms - now_ms;
     return poll(fds, count, (int)(left_ms < limit_ms ? left_ms : limit_ms)) >= 0 ||
            errno == EINTR || http_fail_os(h, errno);
@@ -81,20 +78,23 @@ static bool http_pause(struct http *h)
     return http_poll(h, &(struct pollfd){.fd = -1}, 1, 1);
 }
 
-/* After a transfer has returned `code`, which is negative: waits until it may be repeated. */
-static bool http_await(struct http *h, ssize_t code, bool is_sending)
+/* Right after a transfer has returned `code`, which is negative. */
+static bool http_may_repeat(struct http *h, ssize_t code)
 {
-    if (h->tls == NULL) {
-        if (errno != EAGAIN && errno != EINTR)
-            return http_fail_os(h, errno);
-    } else if (gnutls_error_is_fatal((int)code)) {
-        return http_fail(h, HTTP_FAILED, gnutls_strerror((int)code));
-    } else {
-        is_sending = gnutls_record_get_direction(h->tls) == 1;
-    }
-    struct pollfd fd = {.fd = h->fd, .events = is_sending ? POLLOUT : POLLIN};
+    if (h->tls == NULL)
+        return errno == EAGAIN || errno == EINTR || http_fail_os(h, errno);
+    if (code == GNUTLS_E_PULL_ERROR || code == GNUTLS_E_PUSH_ERROR)
+        return http_fail_os(h, errno);
+    return !gnutls_error_is_fatal((int)code) ||
+           http_fail(h, HTTP_FAILED, gnutls_strerror((int)code));
+}
+
+static bool http_await(struct http *h, short events)
+{
+    struct pollfd fd = {.fd = h->fd, .events = events};
     const bool is_buffered = h->tls != NULL && gnutls_record_check_pending(h->tls) > 0;
-    return http_poll(h, &fd, 1, is_buffered && !is_sending ? 0 : HTTP_LOOK_MS);
+
+    return http_poll(h, &fd, 1, is_buffered && (events & POLLIN) != 0 ? 0 : HTTP_LOOK_MS);
 }
 
 /* ---- Connecting ---- */
@@ -230,11 +230,18 @@ static bool http_has_pinned_key(const struct http *h)
     return pin[0] != '\0' && strcmp(pin, h->call->pin) == 0;
 }
 
-static bool http_is_certified(const struct http *h)
+/* GnuTLS compares a host that is an IP address with the certificate's addresses. */
+static bool http_is_certified(struct http *h)
 {
+    unsigned char purpose[] = GNUTLS_KP_TLS_WWW_SERVER;
+    gnutls_typed_vdata_st wanted[] = {
+        {.type = GNUTLS_DT_DNS_HOSTNAME, .data = (unsigned char *)h->name.host},
+        {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = purpose},
+    };
     unsigned status;
 
-    return gnutls_certificate_verify_peers3(h->tls, h->name.host, &status) == 0 && status == 0;
+    return gnutls_certificate_verify_peers(h->tls, wanted, COUNT_OF(wanted), &status) == 0 &&
+           status == 0;
 }
 
 static bool http_verify(struct http *h)
@@ -244,24 +251,25 @@ static bool http_verify(struct http *h)
     if (h->call->pin != NULL)
         return http_has_pinned_key(h) ||
                http_fail(h, HTTP_FAILED, "its public key is not the one that the node has named");
-    if (ca_file != NULL) {
-        if (gnutls_certificate_set_x509_trust_file(h->trust, ca_file, GNUTLS_X509_FMT_PEM) < 0)
-            return http_fail(h, HTTP_NOT_TRUSTED, "the --ca file cannot be read");
-        if (http_is_certified(h))
-            return true;
-    }
-    /* These come last, because they take long to read. */
-    return (gnutls_certificate_set_x509_system_trust(h->trust) > 0 && http_is_certified(h)) ||
+    if (ca_file == NULL && gnutls_certificate_set_x509_system_trust(h->trust) <= 0)
+        return http_fail(h, HTTP_NOT_TRUSTED, "this system has no CA certificates");
+    if (ca_file != NULL &&
+        gnutls_certificate_set_x509_trust_file(h->trust, ca_file, GNUTLS_X509_FMT_PEM) <= 0)
+        return http_fail(h, HTTP_NOT_TRUSTED,
+                         "the --ca file cannot be read, or holds no certificate");
+    return http_is_certified(h) ||
            http_fail(h, HTTP_NOT_TRUSTED,
-                     "it has expired, is for another name, or is from an unknown CA");
+                     "it has expired, is for another name or purpose, or is from an unknown CA");
 }
 
 static bool http_start_tls(struct http *h)
 {
-    const char *host = h->name.host;
+    char *host = h->name.host;
     const bool is_address = strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0';
     int code;
 
+    if (host[strlen(host) - 1] == '.') /* Only the resolver wants an absolute name's last dot. */
+        host[strlen(host) - 1] = '\0';
     check(gnutls_certificate_allocate_credentials(&h->trust) == 0);
     check(gnutls_init(&h->tls, GNUTLS_CLIENT | GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL) == 0);
     if ((code = gnutls_set_default_priority_append(h->tls, "-VERS-TLS1.0:-VERS-TLS1.1", NULL, 0)) <
@@ -273,144 +281,44 @@ static bool http_start_tls(struct http *h)
     gnutls_transport_set_int(h->tls, h->fd);
     gnutls_handshake_set_timeout(h->tls, 0);
     while ((code = gnutls_handshake(h->tls)) < 0)
-        if (!http_await(h, code, false))
+        if (!http_may_repeat(h, code) ||
+            !http_await(h, gnutls_record_get_direction(h->tls) == 1 ? POLLOUT : POLLIN))
             return false;
     return http_verify(h);
 }
 
-/* ---- The reply ---- */
+/* ---- The request and its reply ---- */
 
-static bool http_receive(struct http *h)
+/* A server may refuse a request before it has read all of it, and then stop reading or close the
+ * connection. So the reply is read whenever sending cannot go on, and decides the outcome. */
+static bool http_transfer(struct http *h, const char *text, size_t len)
 {
-    ssize_t got;
+    char in[HTTP_RECEIVE_SIZE];
 
-    memmove(h->in, h->in + h->in_start, h->in_end - h->in_start);
-    h->in_end -= h->in_start;
-    h->in_start = 0;
-    char *to = h->in + h->in_end;
-    const size_t room = sizeof(h->in) - h->in_end;
-    if (room == 0)
-        return http_malformed(h);
-    if (monotonic_ms() >= h->deadline_ms) /* a server that never pauses */
-        return http_fail(h, HTTP_TIMED_OUT, "timed out");
-    while ((got = h->tls != NULL ? gnutls_record_recv(h->tls, to, room)
-                                 : recv(h->fd, to, room, 0)) < 0)
-        if (!http_await(h, got, false))
+    while (!http_reply_is_over(&h->reply)) {
+        if (!http_may_go_on(h))
             return false;
-    h->in_end += (size_t)got;
-    h->is_at_end = got == 0;
-    return got > 0 ||
-           http_fail(h, HTTP_FAILED, "the connection was closed before the reply was complete");
-}
-
-/* Without its line break, and valid until more is taken. NULL: a failure. */
-static const char *http_take_line(struct http *h)
-{
-    char *end;
-
-    while ((end = memchr(h->in + h->in_start, '\n', h->in_end - h->in_start)) == NULL)
-        if (!http_receive(h))
-            return NULL;
-    const char *line = h->in + h->in_start;
-    h->in_start = (size_t)(end + 1 - h->in);
-    end -= end > line && end[-1] == '\r';
-    *end = '\0';
-    return line;
-}
-
-static bool http_take_body(struct http *h, uint64_t len)
-{
-    struct http_call *c = h->call;
-
-    while (len > 0) {
-        if (h->in_start == h->in_end && !http_receive(h))
-            return false;
-        const size_t there = h->in_end - h->in_start, part = there < len ? there : (size_t)len;
-        if (c->reply_len + part > HTTP_REPLY_MAX)
-            return http_fail(h, HTTP_FAILED, "the reply is too long");
-        c->reply = mem_realloc(c->reply, c->reply_len + part);
-        memcpy(c->reply + c->reply_len, h->in + h->in_start, part);
-        c->reply_len += part;
-        h->in_start += part;
-        len -= part;
-    }
-    return true;
-}
-
-/* A node states the length, but a reverse proxy in front of it may not. */
-static bool http_take_chunks(struct http *h)
-{
-    for (const char *line; (line = http_take_line(h)) != NULL;) {
-        if (!isxdigit((unsigned char)line[0]))
-            return http_malformed(h);
-        const uint64_t len = strtoull(line, NULL, 16);
-        if (len == 0)
-            return true;
-        if (!http_take_body(h, len) || (line = http_take_line(h)) == NULL)
-            return false;
-        if (line[0] != '\0')
-            return http_malformed(h);
-    }
-    return false;
-}
-
-/* NULL: the line is another header. */
-static const char *http_value_of(const char *line, const char *name)
-{
-    const size_t len = strlen(name);
-
-    if (strncasecmp(line, name, len) != 0 || line[len] != ':')
-        return NULL;
-    return line + len + 1 + strspn(line + len + 1, " \t");
-}
-
-static bool http_take_reply(struct http *h)
-{
-    const char *line, *value;
-    uint64_t len = UINT64_MAX;
-    bool is_chunked = false;
-
-    do {
-        if ((line = http_take_line(h)) == NULL)
-            return false;
-        if (strncmp(line, "HTTP/1.", 7) != 0 || line[7] == '\0' || line[8] != ' ' ||
-            strspn(line + 9, "0123456789") != 3)
-            return http_malformed(h);
-        h->call->status = (unsigned)strtoul(line + 9, NULL, 10);
-        while ((line = http_take_line(h)) != NULL && line[0] != '\0') {
-            if ((value = http_value_of(line, "Transfer-Encoding")) != NULL)
-                is_chunked = strcasestr(value, "chunked") != NULL;
-            if ((value = http_value_of(line, "Content-Length")) == NULL)
+        if (len > 0) {
+            const ssize_t sent = h->tls != NULL ? gnutls_record_send(h->tls, text, len)
+                                                : send(h->fd, text, len, MSG_NOSIGNAL);
+            if (sent >= 0) {
+                text += sent;
+                len -= (size_t)sent;
                 continue;
-            if (!isdigit((unsigned char)value[0]))
-                return http_malformed(h);
-            len = strtoull(value, NULL, 10);
+            }
+            if (!http_may_repeat(h, sent))
+                len = 0;
         }
-        if (line == NULL)
+        const ssize_t got = h->tls != NULL ? gnutls_record_recv(h->tls, in, sizeof(in))
+                                           : recv(h->fd, in, sizeof(in), 0);
+        if (got > 0)
+            http_reply_take(&h->reply, in, (size_t)got);
+        else if (got == 0)
+            http_reply_end(&h->reply);
+        else if (!http_may_repeat(h, got) || !http_await(h, len > 0 ? POLLIN | POLLOUT : POLLIN))
             return false;
-    } while (h->call->status / 100 == 1);
-    if (h->call->status == 204 || h->call->status == 304)
-        return true;
-    if (is_chunked)
-        return http_take_chunks(h);
-    return http_take_body(h, len) || (len == UINT64_MAX && h->is_at_end);
-}
-
-/* ---- The request ---- */
-
-static bool http_send(struct http *h, const char *text, size_t len)
-{
-    while (len > 0) {
-        const ssize_t sent = h->tls != NULL ? gnutls_record_send(h->tls, text, len)
-                                            : send(h->fd, text, len, MSG_NOSIGNAL);
-        if (sent >= 0) {
-            text += sent;
-            len -= (size_t)sent;
-        } else if (!http_await(h, sent, true)) {
-            return false;
-        }
     }
-    return true;
+    return h->reply.stage == HTTP_REPLY_WHOLE || http_fail(h, HTTP_FAILED, h->reply.why);
 }
 
 static bool http_is_one_word(const char *text)
@@ -441,14 +349,15 @@ static bool http_exchange(struct http *h)
         return false;
     if (c->body != NULL)
         snprintf(length, sizeof(length), "Content-Length: %zu\r\n", strlen(c->body));
-    const int len = asprintf(
-        &request, "%s %.*s%s HTTP/1.1\r\nHost: %s\r\nAccept: */*\r\n%s%s\r\n%s", c->method,
-        prefix_len, prefix, c->path, host, c->headers, length, c->body != NULL ? c->body : "");
+    const int len =
+        asprintf(&request,
+                 "%s %.*s%s HTTP/1.1\r\nHost: %s\r\nAccept: */*\r\nConnection: close\r\n%s%s\r\n%s",
+                 c->method, prefix_len, prefix, c->path, host, c->headers, length,
+                 c->body != NULL ? c->body : "");
     check(len > 0);
-    const bool is_sent = http_send(h, request, (size_t)len);
+    const bool is_answered = http_transfer(h, request, (size_t)len);
     free(request);
-    /* A server may refuse a request, and close the connection, before it has read all of it. */
-    return (is_sent || h->result == HTTP_FAILED) && http_take_reply(h);
+    return is_answered;
 }
 
 bool http_is_url(const char *server)
@@ -472,6 +381,9 @@ enum http_result http_call(struct http_call *call)
     }
     if (h->fd >= 0)
         close(h->fd);
+    call->status = h->reply.status;
+    call->reply = h->reply.body;
+    call->reply_len = h->reply.body_len;
     free(h);
     return result;
 }

@@ -24,7 +24,7 @@ struct http_call {
     const char *path;    /* with its first slash, already encoded */
     const char *headers; /* each line ends with CRLF */
     const char *body;    /* NULL: none */
-    const char *ca_file; /* trusted beside the system's CAs; or NULL */
+    const char *ca_file; /* the only CAs that are trusted; NULL: the system's */
     const char *pin;     /* "sha256//" and Base64: only the key counts, not CA or name; or NULL */
     uint32_t timeout_s;  /* for all of it */
     bool (*is_interrupted)(void); /* asked once a second, and after a signal; or NULL */

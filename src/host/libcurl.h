@@ -12,10 +12,12 @@
 #include "meta/problem.h"
 
 /* All of them exist in libcurl 7.62. */
-#define LIBCURL_FUNCTIONS(X)                                                                  \
-    X(global_init)                                                                            \
-    X(easy_init) X(easy_cleanup) X(easy_reset) X(easy_setopt) X(easy_getinfo) X(easy_perform) \
-        X(easy_strerror) X(slist_append) X(slist_free_all) X(url) X(url_set) X(url_cleanup)
+/* clang-format off */
+#define LIBCURL_FUNCTIONS(X) \
+    X(global_init) X(easy_init) X(easy_cleanup) X(easy_reset) X(easy_setopt) X(easy_getinfo) \
+    X(easy_perform) X(easy_strerror) X(slist_append) X(slist_free_all) \
+    X(url) X(url_set) X(url_cleanup)
+/* clang-format on */
 
 struct libcurl {
 #define X(name) __typeof__(curl_##name) *(name);

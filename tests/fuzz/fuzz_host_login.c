@@ -1,4 +1,4 @@
-/* A login reply that is accepted is safe to give to curl, and means the same once it is written and read again. */
+/* A login reply that is accepted is safe to put in a request, and means the same once it is written and read again. */
 
 #include "base/check.h"
 #include "host/login_reply.h"

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -16,7 +17,7 @@ BODY = json.dumps(USERS).encode()
 WHOLE = OK + b"content-length: %d\r\n\r\n" % len(BODY) + BODY
 
 
-def ask(reply, url="http://127.0.0.1:{}", *options):
+def ask(reply, url="http://127.0.0.1:{}", *options, shown="server", address="127.0.0.1", under=()):
     """Returns the command's JSON, and the request that the server got."""
     request = bytearray()
 
@@ -25,18 +26,18 @@ def ask(reply, url="http://127.0.0.1:{}", *options):
             peer = stack.enter_context(listener.accept()[0])
             if url.startswith("https"):
                 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-                tls.load_cert_chain(f"{DIR}/server.pem", f"{DIR}/server.key")
+                tls.load_cert_chain(f"{DIR}/{shown}.pem", f"{DIR}/{shown}.key")
                 peer = stack.enter_context(tls.wrap_socket(peer, server_side=True))
             while b"\r\n\r\n" not in request and (more := peer.recv(4096)):
                 request.extend(more)
             peer.sendall(reply)
 
-    with socket.create_server(("127.0.0.1", 0)) as listener:
+    with socket.create_server((address, 0), family=socket.AF_INET6 if ":" in address else socket.AF_INET) as listener:
         listener.settimeout(20)
         server = threading.Thread(target=serve)
         server.start()
-        done = subprocess.run([SKERRY, "--connect", url.format(listener.getsockname()[1]), *options, "-o", "json", "user", "list"],
-                              capture_output=True, timeout=20)
+        done = subprocess.run([*under, SKERRY, "--connect", url.format(listener.getsockname()[1]), *options,
+                               "-o", "json", "user", "list"], capture_output=True, timeout=20)
         server.join()
     return json.loads(done.stdout or done.stderr), bytes(request)
 
@@ -54,6 +55,20 @@ class Client(unittest.TestCase):
                       chunked + b"2\r\n[]\r\n", chunked + b"1\r\n[]\r\n0\r\n\r\n", chunked + b"z\r\n"):
             self.assertEqual(ask(reply)[0]["error"]["code"], "unreachable", reply[:60])
 
+    def test_doubtful_framing_is_no_answer(self):
+        for rest in (b"Content-Length: %d\r\n\r\n[]" % (2**64 - 1), b"Content-Length: %d\r\n\r\n[]" % 2**70,
+                     b"Content-Length: 2x\r\n\r\n[]",
+                     b"Content-Length: 9\r\nContent-Length: 2\r\n\r\n[]", b"Content-Length: 2\0\r\n\r\n[]",
+                     b"Transfer-Encoding: gzip, chunked\r\n\r\n2\r\n[]\r\n0\r\n\r\n",
+                     b"Transfer-Encoding: chunked\r\n\r\n2\r\n[]\r\n0z\r\n\r\n"):
+            self.assertEqual(ask(OK + rest)[0]["error"]["code"], "unreachable", rest)
+
+    def test_an_interim_reply_does_not_frame_the_final_one(self):
+        self.assertTrue(ask(b"HTTP/1.1 100 Continue\r\nTransfer-Encoding: chunked\r\n\r\n" + WHOLE)[0] == USERS)
+
+    def test_the_request_says_that_it_is_the_last(self):
+        self.assertIn(b"\r\nConnection: close\r\n", ask(WHOLE)[1])
+
     def test_the_url_may_have_a_path(self):
         self.assertRegex(ask(WHOLE, "http://localhost:{}/under/")[1], rb"^GET /under/api/v1/users HTTP/1.1\r\nHost: localhost:\d+\r\n")
 
@@ -65,6 +80,40 @@ class Client(unittest.TestCase):
                                ("localhost", "--ca", f"{DIR}/none"), ("localhost",)):
             answer, request = ask(WHOLE, f"https://{host}:{{}}", *options)
             self.assertEqual((answer["error"]["code"], request), ("not_trusted", b""))
+
+    def test_a_client_certificate_does_not_certify_a_server(self):
+        answer, request = ask(WHOLE, "https://localhost:{}", "--ca", f"{DIR}/client.pem", shown="client")
+        self.assertEqual((answer["error"]["code"], request), ("not_trusted", b""))
+
+    def test_a_certificate_may_name_addresses(self):
+        ca = "--ca", f"{DIR}/address.pem"
+        self.assertTrue(ask(WHOLE, "https://127.0.0.1:{}", *ca, shown="address")[0] == USERS)
+        answer, _ = ask(WHOLE, "https://127.0.0.2:{}", *ca, shown="address", address="127.0.0.2")
+        self.assertEqual(answer["error"]["code"], "not_trusted")
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            self.skipTest("no IPv6")
+        self.assertTrue(ask(WHOLE, "https://[::1]:{}", *ca, shown="address", address="::1")[0] == USERS)
+
+    def seeing(self, file, path):
+        """What runs a command that alone sees `file` at `path`."""
+        under = "unshare", "-rm", "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"', file, path
+        if not os.path.exists(path) or subprocess.run([*under, "true"]).returncode != 0:
+            self.skipTest(f"cannot cover {path}")
+        return under
+
+    def test_a_ca_file_replaces_the_cas_of_the_system(self):
+        under = self.seeing(f"{DIR}/server.pem", "/etc/ssl/certs/ca-certificates.crt")
+        self.assertTrue(ask(WHOLE, "https://localhost:{}", under=under)[0] == USERS)
+        answer, request = ask(WHOLE, "https://localhost:{}", "--ca", f"{DIR}/stranger.pem", under=under)
+        self.assertEqual((answer["error"]["code"], request), ("not_trusted", b""))
+
+    def test_a_name_may_end_with_a_dot(self):
+        with open(f"{DIR}/hosts", "w") as hosts:
+            hosts.write("127.0.0.1 localhost localhost.\n")
+        under = self.seeing(hosts.name, "/etc/hosts")
+        self.assertTrue(ask(WHOLE, "https://localhost.:{}", "--ca", f"{DIR}/server.pem", under=under)[0] == USERS)
 
 
 unittest.main(argv=sys.argv[:1])

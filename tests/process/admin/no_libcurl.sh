@@ -33,8 +33,12 @@ if PATH=$PATH:/sbin:/usr/sbin ldconfig -p | grep -F 'libcurl.so.4 ' >/dev/null; 
 fi
 touch "$dir/hidden/libcurl.so.4"
 
-for name in server stranger; do
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=$name \
-        -addext subjectAltName=DNS:localhost -keyout "$dir/$name.key" -out "$dir/$name.pem" 2>/dev/null
-done
+certify() { # NAME PURPOSE NAMES
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" -addext "extendedKeyUsage=$2" \
+        -addext "subjectAltName=$3" -keyout "$dir/$1.key" -out "$dir/$1.pem" 2>/dev/null
+}
+certify server serverAuth DNS:localhost
+certify stranger serverAuth DNS:localhost
+certify address serverAuth IP:127.0.0.1,IP:::1
+certify client clientAuth DNS:localhost
 python3 -B "$(dirname "$0")/http_client.py" "$skerry" "$dir" || fail "the HTTP client"
