@@ -95,6 +95,7 @@ peers() {
     guest_io
     node_restart 2 "$old"
     await_whole 2
+    until_true 30 grep -qF "$(listen_of 2)" "$(of 1 dir)/peers" || fail "node 1 has not written down who joined after it"
     node_kill 1 # so node 2 must serve, and a log that a crash has left is not mended either
     refuses_unchanged 1 "$(listen_of 0)" "$(listen_of 2)"
     guest_io

@@ -31,7 +31,7 @@ until_true 60 says 'all(.fingerprint != null)' host list || fail "n4 registers n
 only_asks() { { cli host enforce 2>&1 || true; } | has needs_yes; }
 until_true 30 only_asks || fail "somebody still uses the secret"
 health_has SHARED_SECRET_ACCEPTED || fail "health does not remind"
-cli host enforce --yes >/dev/null
+until_true 30 cli host enforce --yes || fail "keys are not enforced" # n4 may have opened a last connection by the secret
 ! health_has SHARED_SECRET_ACCEPTED || fail "health still reminds"
 restart 1
 refused 5 "refuses this token" "$new" join "$late" --dir "$dir/n5" --name n5 --listen 127.0.0.1:0
