@@ -42,6 +42,7 @@ struct join {
     bool under_way;
     bool lost;    /* the contact cannot be reached: the next one's turn */
     bool refused; /* the secret is wrong */
+    bool has_other_version;
     int last_error;
     uint8_t request[META_JOIN_REQUEST_MAX];
     uint8_t answer_buf[META_JOIN_ANSWER_MAX];
@@ -74,6 +75,7 @@ static void join_on_peer_lost(void *arg, net_endpoint peer, uint32_t incarnation
     (void)incarnation;
     j->last_error = why;
     j->refused |= why == -EACCES;
+    j->has_other_version |= why == -EPROTONOSUPPORT;
     j->lost |= why != -ETIMEDOUT;
     loop_wake(j->loop, &j->task);
 }
@@ -141,7 +143,8 @@ static void join_step(struct task *task)
     if (c->done != NULL) { /* an attempt has ended */
         bool understood =
             c->answered && c->status == 0 && meta_join_answer_get(c->reply_body, &j->answer) == 0;
-        if (c->status != -ECANCELED)
+        /* A call that has waited for the next connection says less than the end of the last one. */
+        if (c->status != -ECANCELED && (c->status != -ETIMEDOUT || j->last_error == 0))
             j->last_error = c->status;
         j->attempts++;
         if (c->answered && c->status == -EAGAIN && j->no_leader_ns == 0)
@@ -201,7 +204,7 @@ static int join_failed(const struct join *j, struct problem *p)
                     "the cluster has no leader at the moment, so no node can join");
         problem_why(p, "its nodes answer, but a majority of its voters is not running");
         problem_action(p, "follow the advice of skerry status there, and run this command again");
-    } else if (j->last_error == -EPROTONOSUPPORT) {
+    } else if (j->has_other_version) {
         problem_other_version(p);
     } else {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable",
