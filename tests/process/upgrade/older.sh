@@ -90,6 +90,7 @@ peers() {
     cli image create vm 8M >/dev/null
     start_mapping 0
     start_guest
+    refused 1 "cannot work with" "$new" join "$("$old" --dir "$(of 0 dir)" token create)" --dir "$dir/n4" --listen 127.0.0.1:0
     node_stop 2
     refuses_unchanged 2 "$(listen_of 0)" "$(listen_of 1)" 0.4
     guest_io
