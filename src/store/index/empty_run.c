@@ -6,11 +6,11 @@
  * store_find_empty_run(): finds out which objects exist in a *run* of evenly spaced object numbers.
  * Callers use it to find the holes of an image.
  *
- * Resident objects (those in the in-memory index) are looked up one by one, except in regions of
- * the image whose counter shows that they have none (usage.h). The other objects are found by their
- * *markers*, the keys of the on-disk tree that list a layer's objects by *lane*, a slice of the
- * pool's placement hash (paged/key.h). The lanes of a run's objects repeat, so a layer takes one
- * seek for each lane, plus one for each object that is found.
+ * Resident objects (those in the in-memory index) are looked up one by one, from the lowest to the
+ * highest of the image, except in regions whose counter shows that they have none (usage.h). The
+ * other objects are found by their *markers*, the keys of the on-disk tree that list a layer's
+ * objects by *lane*, a slice of the pool's placement hash (paged/key.h). The lanes of a run's
+ * objects repeat, so a layer takes one seek for each lane, plus one for each object that is found.
  *
  * A run of consecutive objects touches all lanes. It seeks only in those that have markers of the
  * layer, and so learns where the layer's next marker is, however far away. A published tree never
@@ -43,12 +43,16 @@ static void run_give_up(struct store_run *run)
         run_mark(run, i);
 }
 
-static void run_scan_resident(struct store *s, struct store_run *run)
+static void run_scan_resident(struct store *s, const struct root_use *root, struct store_run *run)
 {
     for (uint64_t i = 0, lookups = 0; i < run->count; lookups++) {
         const struct store_id id = run_object(run, run->first.image, i);
+        if (id.object > root->highest)
+            return;
         if (run->bits == NULL && lookups == run->lookups)
             run->count = (uint32_t)i;
+        else if (id.object < root->lowest)
+            i += (root->lowest - id.object - 1) / run->stride + 1;
         else if (*usage_region(s, &id) == 0)
             i += (REGION_OBJECTS - id.object % REGION_OBJECTS + run->stride - 1) / run->stride;
         else if (run->is_one_layer ? object_find(s, &id) != NULL : object_exists(s, &id))
@@ -218,8 +222,8 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
 
     check(run->stride > 0 && (run->bits == NULL || run->is_one_layer));
     check(run->count_min == 0 || (run->stride == 1 && run->bits == NULL));
-    if (run->bits == NULL || run->generation != generation)
-        run_scan_resident(s, run);
+    if (root != NULL && (run->bits == NULL || run->generation != generation))
+        run_scan_resident(s, root, run);
     /* A publication may have put new objects behind the scan. */
     if (run->bits == NULL && run->generation != generation) {
         run->layer = run->step = 0;

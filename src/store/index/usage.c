@@ -72,6 +72,7 @@ struct root_use *usage_get_root(struct store *s, uint64_t image, uint32_t pool)
         return root;
     root = mem_zalloc(sizeof(*root));
     root->pool = placement_get_pool(s, pool);
+    root->lowest = UINT64_MAX;
     list_init(&root->images);
     list_init(&root->in_all);
     list_push(&s->usage->all_roots, &root->in_all);
@@ -131,6 +132,10 @@ void usage_add(struct store *s, const struct store_id *id, uint64_t pg)
     if (image == NULL)
         image = image_create(s, usage_get_root(s, id->image, (uint32_t)(pg >> 32)), id->image);
     image->resident++;
+    if (id->object < image->root->lowest)
+        image->root->lowest = id->object;
+    if (id->object > image->root->highest)
+        image->root->highest = id->object;
     ++*usage_region(s, id);
 }
 

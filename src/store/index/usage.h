@@ -29,6 +29,7 @@ struct root_use {
     struct list images;
     struct pool_use *pool; /* that of its first object */
     uint64_t paged_out;
+    uint64_t lowest, highest;  /* no object outside these numbers has been resident */
     enum store_root_kind kind; /* unknown until it matters */
 };
 

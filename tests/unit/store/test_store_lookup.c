@@ -245,6 +245,23 @@ static void a_few_changes_among_many_objects_take_few_page_reads(void **state)
     model_deinit(&m);
 }
 
+static void a_hole_beyond_all_objects_takes_no_lookups(void **state)
+{
+    struct model m = {.count = 600, .turn = 1, .memory = AMPLE};
+    const struct store_id starts[] = {{4711, 0}, {1, 1 << 20}}; /* an image without objects first */
+    (void)state;
+
+    model_init(&m, 5);
+    model_fill(&m, STORE_ZERO);
+    for (size_t i = 0; i < COUNT_OF(starts); i++) {
+        struct store_run run = {starts[i], 1, 1 << 30, .lookups = 4, .wake = &m.wake};
+        while (!store_find_empty_run(m.w.store, &run))
+            model_await_wake(&m);
+        assert_int_equal(run.count, 1 << 30);
+    }
+    model_deinit(&m);
+}
+
 static void a_listing_does_not_read_all_of_a_deleted_image(void **state)
 {
     struct model m = {.count = 36000, .turn = 1, .memory = AMPLE, .gone_image = 1};
@@ -362,6 +379,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(answers_match_the_model_across_checkpoints_splits_and_crashes),
         cmocka_unit_test(a_listing_does_not_read_all_of_a_deleted_image),
         cmocka_unit_test(a_few_changes_among_many_objects_take_few_page_reads),
+        cmocka_unit_test(a_hole_beyond_all_objects_takes_no_lookups),
     };
 
     if (argc > 1)
