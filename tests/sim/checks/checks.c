@@ -11,6 +11,7 @@
 #include "osd/admit.h"
 #include "osd/ec/shards.h"
 #include "osd/internal.h"
+#include "osd/member.h"
 #include "osd/split.h"
 #include "store/index/lookup.h"
 #include "tests/sim/cluster/view.h"
@@ -23,15 +24,7 @@ enum {
     OVERDUE_CHECKS_MAX = 10,
     LOSS_GAP_S = 20, /* between two looks at what power loss would leave */
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
-    /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
-    MEMORY_MIB_MAX = 384, /* for each OSD */
-    NFS_MIB = 48,         /* reserved by an NFS gateway */
-    CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
-    CONVERT_MIB = 64,     /* buffers of a conversion or copy, which any node may be running */
-    CRYPT_MIB = 18,       /* bounce buffers of an encrypted disk and its log device */
-    VHOST_MIB = 64,       /* buffers of the one vhost-user server */
-    OWNERS_MIB = 160,     /* five more volumes of 16, each at its last owner and its next */
-    LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
+    LIST_MAX = 4096, /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
 };
 
@@ -594,21 +587,52 @@ static void check_limits(struct run *r, struct osd *o)
         run_fail(r, "osd.%u: what is on its way out piles up", o->config.id);
 }
 
-static void check_memory(struct run *r)
+/* Nearly all of it is pools and arenas, which their owners reserve when they open. */
+static uint64_t memory_allowed_mib(const struct run *r, const struct map *map)
+{
+    enum {
+        OSD_MIB = 256,    /* pools 190, net 35, store 15, merges 8 */
+        CODER_MIB = 116,  /* osd_coder_open(), and the clients' legs */
+        CRYPT_MIB = 18,   /* bounce buffers of an encrypted disk and its log device */
+        NODE_MIB = 128,   /* volumes 52, nets 41, two clients 14, NBD 9, state 7 */
+        NFS_MIB = 52,     /* a gateway 49, and its connections */
+        NVME_MIB = 4,     /* a gateway 3, and its queues */
+        CONVERT_MIB = 64, /* buffers of a conversion or copy, which any node may be running */
+        CLIENT_MIB = 14,  /* on a host of its own: its net, and its parts for one pool */
+        VHOST_MIB = 82,   /* the one server: buffers 64, requests 18 */
+        OWNERS_MIB = 160, /* five more volumes of 16, each at its last owner and its next */
+        HARNESS_MIB = 32, /* histories, models, and the movers' client */
+    };
+    const uint64_t per_osd = OSD_MIB + (r->coded.k != 0 ? CODER_MIB : 0u) +
+                             (r->cluster.options.encrypts ? CRYPT_MIB : 0u);
+    const uint64_t per_node = NODE_MIB + per_osd * r->cluster.options.osds +
+                              (r->sessions != NULL ? NFS_MIB : 0u) +
+                              (r->multipath != NULL ? NVME_MIB : 0u) +
+                              (r->converts != NULL || r->copiers != NULL ? CONVERT_MIB : 0u);
+    const uint64_t once = HARNESS_MIB + (r->machines != NULL ? VHOST_MIB + CLIENT_MIB : 0u) +
+                          (r->multipath != NULL ? CLIENT_MIB : 0u) +
+                          (r->rivals != NULL ? 2 * CLIENT_MIB : 0u) +
+                          (r->owners.is_on ? OWNERS_MIB : 0u);
+    uint64_t chunks = 0;
+
+    /* All PGs may activate at once. Each has a chunk for every member, and a smaller state. */
+    for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++)
+        chunks += map->pgs[i].set_count + 1u;
+    return per_node * r->nodes_count + once + (chunks * OSD_LIST_CHUNK >> 20);
+}
+
+/* All that the world has from malloc(), but for what its disks hold. */
+static void check_memory(struct run *r, const struct map *map)
 {
     const uint64_t used = memory_used_bytes(), disks = sim_contents_bytes();
     const uint64_t mib = used > disks ? (used - disks) >> 20 : 0;
+    const uint64_t allowed_mib = memory_allowed_mib(r, map);
 
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    const uint64_t per_osd = MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) +
-                             (r->sessions != NULL ? NFS_MIB : 0u) +
-                             (r->cluster.options.encrypts ? CRYPT_MIB : 0u) +
-                             (r->converts != NULL || r->copiers != NULL ? CONVERT_MIB : 0u);
-    const uint64_t once =
-        (r->machines != NULL ? VHOST_MIB : 0u) + (r->owners.is_on ? OWNERS_MIB : 0u);
-    if (mib > per_osd * r->nodes_count * r->cluster.options.osds + once)
-        run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
+    if (mib > allowed_mib)
+        run_fail(r, "the world takes %llu MiB, and may take %llu", (unsigned long long)mib,
+                 (unsigned long long)allowed_mib);
 }
 
 static uint32_t held_by_operations(const struct osd *o)
@@ -862,7 +886,7 @@ void checks_step(struct run *r)
         check_shards(r, o);
     }
     if (r->checks_count % 50 == 0)
-        check_memory(r);
+        check_memory(r, map);
     r->checks_count++;
     if (r->checks_count % 10 == 0) {
         check_ages(r);
