@@ -32,7 +32,8 @@ doubt | has "skerry pool accept-loss default" || fail "health does not name the 
 refused 3 "nowhere" "${ask[@]}" pool accept-loss nowhere --yes
 refused 6 "may lose acknowledged writes" "${ask[@]}" pool accept-loss default
 doubt >/dev/null || fail "the loss was accepted without --yes"
-"${ask[@]}" -o json pool accept-loss default --yes | jq -e '.pgs == 1 and .complete' >/dev/null ||
+# Besides the image's, a few: the demo's volume of buckets is written when it gets a new owner.
+"${ask[@]}" -o json pool accept-loss default --yes | jq -e '.pgs >= 1 and .pgs <= 8 and .complete' >/dev/null ||
     fail "the loss is not accepted"
 io "read -P 1 0 4k" || fail "the placement group does not serve what is left"
 refused 2 "no placement group of pool default is in doubt" "${ask[@]}" pool accept-loss default --yes
