@@ -291,7 +291,7 @@ static void attempt_shake(struct attempt *a)
         h.features |= HELLO_PLAIN;
     if (net_endpoint_kind(a->endpoint) == NET_OSD && shm_is_wanted(&a->shake.stage, &h.identity))
         h.features |= HELLO_SHARED;
-    if (encrypts || proves_key)
+    if (encrypts || proves_key || a->peer->needs_tls)
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
     a->shaking = a->is_reached = true;
@@ -371,6 +371,7 @@ static void attempt_judge(struct attempt *a)
     if (h->state == HELLO_REFUSED && h->verdict == HELLO_NEEDS_TLS && h->refused_by_peer &&
         !net_tls_is_off(a->net->config.identity.tls)) {
         net_tls_demand(a->net->config.identity.tls); /* the peer has heard of it earlier than we */
+        a->peer->needs_tls = true;
         attempt_conclude(a, -EPIPE);
     } else if (h->state == HELLO_REFUSED) {
         char why[HELLO_REFUSAL_STR];
