@@ -41,6 +41,7 @@
 #include "base/pool.h"
 #include "base/place.h"
 #include "base/prng.h"
+#include "bench/store/pinned.h"
 #include "store/store.h"
 
 enum {
@@ -201,6 +202,7 @@ struct bench;
 
 struct slot {
     struct bench *bench;
+    struct pinned pinned;
     struct store_write write;
     struct store_read read;
     struct list link; /* in bench.oldest */
@@ -332,7 +334,7 @@ static void slot_write(struct slot *s, uint64_t object, uint32_t offset, uint32_
         .seq = s->seq,
         .done = slot_on_written,
     };
-    store_write_start(b->store, &s->write);
+    pinned_start(&s->pinned, b->store, &s->write, NULL);
 }
 
 static void slot_read(struct slot *s, uint64_t object, uint32_t offset, uint32_t len)
@@ -345,7 +347,7 @@ static void slot_read(struct slot *s, uint64_t object, uint32_t offset, uint32_t
         .crcs = s->crcs,
         .done = slot_on_read,
     };
-    store_read_start(s->bench->store, &s->read);
+    pinned_start(&s->pinned, s->bench->store, NULL, &s->read);
 }
 
 static void slot_next(struct slot *s)

@@ -7,7 +7,7 @@
  * random. `full` is the same with four fifths. `large` is a new store whose pool has objects of
  * 4 MiB: it gets each as four of 1 MiB. With `log` it has a log device, which takes 20 to 300 us for
  * a write; with `self` the disk is its own. `rested`: before it is measured, it is left alone until it has
- * joined what is scattered. `scrub`: it is migrated, and an unthrottled round of scrub is measured instead.
+ * joined what is scattered. `scrub`: an unthrottled round of scrub is measured instead.
  *
  * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No
  * object is written in sequence twice, which would find its free space joined. A full log device
@@ -26,6 +26,7 @@
 #include "base/place.h"
 #include "base/pool.h"
 #include "bench/store/failed.h"
+#include "bench/store/pinned.h"
 #include "io/sim/sim.h"
 #include "store/store.h"
 
@@ -70,6 +71,7 @@ static const struct work large_works[] = {
 struct writer {
     struct loop_timer think;
     struct loop_op raw;
+    struct pinned pinned;
     struct store_write write;
     uint64_t begun_ns;
     uint32_t crcs[LARGE_BLOCKS];
@@ -90,6 +92,7 @@ static struct {
     uint32_t object_blocks, blocks, running, pauses;
     uint64_t objects, version, begun, most, end_ns, longest_ns;
     uint64_t in_sequence[2]; /* writes so far: to the store, and to the disk alone */
+    struct pinned read_pinned;
     struct store_read read;
     uint64_t reads;
     bool wants_reads;
@@ -159,7 +162,7 @@ static void writer_write(struct loop_timer *t)
                                     .data = bench.data,
                                     .crcs = w->crcs,
                                     .done = writer_on_store};
-    store_write_start(bench.store, &w->write);
+    pinned_start(&w->pinned, bench.store, &w->write, NULL);
 }
 
 static void reader_go_on(struct store_read *r)
@@ -168,7 +171,7 @@ static void reader_go_on(struct store_read *r)
     r->id = (struct store_id){1, prng_below(sim_prng(bench.sim), bench.objects)};
     bench.reads += bench.wants_reads;
     if (bench.wants_reads)
-        store_read_start(bench.store, r);
+        pinned_start(&bench.read_pinned, bench.store, NULL, r);
 }
 
 static bool is_over(void *arg)
