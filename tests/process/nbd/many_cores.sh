@@ -8,7 +8,7 @@
 seconds=${2:-20}
 need jq fio curl nbdcopy python3
 
-export SKERRY_LOOPS=4
+export SKERRY_LOOPS=4 SKERRY_DISK_LOOPS=per-disk
 demo_start --size 1G
 admin=$(of 0 admin) nbd=$(of 0 nbd)
 metric() { # a loop that is late is left out of an answer
