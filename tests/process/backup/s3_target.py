@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
@@ -235,18 +236,18 @@ def an_error_with_status_200_is_an_error():
 def an_upload_with_another_etag_is_read_back():
     url, data = "s3://plain/etags", os.urandom(2 * CHUNK)
     etag = ("ETag", f'"{hashlib.md5(b"other").hexdigest()}"')
-    spoiled = []
+    spoiled = threading.Lock()  # two packs may be on their way at once
 
     def spoils_first_pack(request):
         def rewrite(status, headers, body):
-            spoiled.append(request.path.removeprefix("/plain/"))
-            s3.put_object(Bucket="plain", Key=spoiled[0], Body=b"other")
+            s3.put_object(Bucket="plain", Key=request.path.removeprefix("/plain/"), Body=b"other")
             return status, [etag], body
-        return rewrite if request.command == "PUT" and "/packs/" in request.path and not spoiled else None
+        is_pack = request.command == "PUT" and "/packs/" in request.path
+        return rewrite if is_pack and spoiled.acquire(blocking=False) else None
 
     tool(url, "create")
     run(url, 1, data, endpoint=Proxy(ENDPOINT, spoils_first_pack).url)
-    assert spoiled and extract(url) == data
+    assert spoiled.locked() and extract(url) == data
     opaque = Proxy(ENDPOINT, lambda request: lambda status, headers, body: (status, [*headers, etag], body))
     run(url, 2, data[::-1], endpoint=opaque.url)
     assert extract(url) == data[::-1]
