@@ -5,10 +5,12 @@
 #     tests/sim/by_rule.sh BUILD_DIR [MUTANT]
 set -u
 
-build=${1:?usage: by_rule.sh BUILD_DIR [MUTANT]}
+build=$(realpath "${1:?usage: by_rule.sh BUILD_DIR [MUTANT]}") || exit 1
 only=${2:-}
-out=$(mktemp)
-trap 'rm -f "$out"' EXIT
+dir=$(mktemp -d) || exit 1
+trap 'rm -rf "$dir"' EXIT
+cd "$dir" || exit 1 # a test that aborts leaves its files
+out=$dir/out
 missed=0
 
 # It began, and ended well.
