@@ -139,12 +139,17 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
   target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim raft
                         PkgConfig::SQLITE msgpack PkgConfig::JANSSON PkgConfig::NETTLE)
+  # These are linked as objects. From an archive, the rest of io/ would get the files without mutants.
+  add_library(marked_io OBJECT src/io/aside.c src/io/loop.c src/io/loop_uring.c src/io/os_file.c src/io/shared.c
+              src/io/shared_pair.c src/io/uring_file.c src/io/uv_file.c)
+  target_compile_definitions(marked_io PRIVATE SKERRY_MARKS)
+  target_link_libraries(marked_io PUBLIC skerry_io)
   add_executable(simulator ${simulator_sources} src/transfer/pool_convert_image.c src/transfer/image_copy_job.c
                  src/transfer/image_source.c)
   target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
   set_target_properties(simulator PROPERTIES OUTPUT_NAME run
                         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
-  target_link_libraries(simulator PRIVATE marked marked_store skerry_cli) # what else its gateways and commands need
+  target_link_libraries(simulator PRIVATE marked marked_io marked_store skerry_cli) # what else its gateways and commands need
   foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open api_request
           api_clients_of cli_print_json image_io_note_is_due)
     target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/cluster/tools.c
@@ -157,7 +162,8 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
           test_osd_split test_osd_salvage test_osd_layers test_osd_fold test_osd_absent test_meta_absent test_osd_adopt test_osd_flatten test_osd_shards test_osd_code test_meta_code test_meta_convert test_meta_move test_meta_layer test_meta_sites test_meta_split test_meta_state test_meta_duties test_client_ops test_client_join test_client_fence test_client_fold test_client_pen test_client_near test_osd_near test_client_cache test_raft_snapshot test_volume_vfs test_volume_db
           test_client_offer test_net_rdma test_net_relay test_net_link test_net_credit test_net_shm test_net_shm_ring test_client_session test_meta_attachment test_osd_unknown test_osd_paged_cluster test_osd_busy test_osd_busy_cluster test_osd_domains test_gw_nvme test_volume_fs test_volume_owner test_volume_reclaim test_volume_scale
           test_meta_rights test_volume_bucket_names test_meta_lineage test_client_access test_client_visits test_meta_consent test_meta_backup test_meta_follow
-          test_meta_master_key test_volume_bucket_rewrap test_osd_batch)
+          test_meta_master_key test_volume_bucket_rewrap test_osd_batch test_net_tls_record test_net_tls_stage
+          test_io_aside test_io_shared_pair test_io_sim_contract test_io_uring test_io_uv)
     file(GLOB source tests/unit/*/${name}.c)
     add_executable(${name}_mutants ${source} tests/unit/leave_out.c)
     add_dependencies(rule_tests ${name}_mutants)
@@ -166,6 +172,9 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
     target_link_libraries(${name}_mutants PRIVATE marked_archive skerry_store skerry_net skerry_sim
                           raft PkgConfig::SQLITE msgpack
                           PkgConfig::JANSSON PkgConfig::NETTLE PkgConfig::CMOCKA)
+    if(name MATCHES "^test_io_")
+      target_link_libraries(${name}_mutants PRIVATE marked_io)
+    endif()
   endforeach()
   target_sources(test_osd_paged_cluster_mutants PRIVATE tests/sim/cluster/cluster.c tests/sim/cluster/view.c)
   target_link_options(test_osd_paged_cluster_mutants PRIVATE LINKER:--wrap=store_has_sums)

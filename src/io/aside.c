@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/mutant.h"
 #include "io/filter.h"
 #include "io/loop_internal.h"
 #include "io/threads.h"
@@ -32,7 +33,7 @@ static void aside_step(struct task *task)
     struct aside *a = container_of(task, struct aside, task);
     struct loop *side = a->loop;
 
-    if (loop_has_tasks(side) || side->backend->has_file_ops(side)) {
+    if (loop_has_tasks(side) || (side->backend->has_file_ops(side) && RULE(wait_for_ops_aside))) {
         loop_timer_start(side, &a->timer, loop_now(side) + IDLE_POLL_NS);
         return;
     }
@@ -56,7 +57,8 @@ static void aside_on_home(struct loop_msg *msg)
 
     for (struct heap_node *n; (n = heap_min(&a->timers)) != NULL;) {
         heap_remove(&a->timers, n);
-        loop_timer_start(home, container_of(n, struct loop_timer, node), n->key);
+        if (RULE(timers_go_home))
+            loop_timer_start(home, container_of(n, struct loop_timer, node), n->key);
     }
     heap_deinit(&a->timers);
     a->loop = NULL;

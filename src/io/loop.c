@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "io/filter.h"
@@ -182,7 +183,7 @@ void loop_tasks_run(struct loop *l, int max)
         if (!runq_run_one(&l->runq) && !runq_run_one(&l->last))
             return;
     }
-    while (runq_run_one(&l->last))
+    while (RULE(last_tasks_in_busy_turn) && runq_run_one(&l->last))
         ;
 }
 

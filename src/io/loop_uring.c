@@ -5,6 +5,7 @@
 #include <sched.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 
 /*
@@ -96,8 +97,8 @@ void uring_start(struct uring_loop *l, struct loop_op *op)
             list_push(&l->waiting_net, &op->link);
     } else if (uring_is_in_memory(s)) {
         list_push(&l->in_memory, &op->link);
-    } else if (list_empty(&s->file->waiting) && os_file_has_room(&l->os, s->file) &&
-               ring_has_room(l)) {
+    } else if (list_empty(&s->file->waiting) &&
+               (os_file_has_room(&l->os, s->file) || !RULE(share_of_ring)) && ring_has_room(l)) {
         op_submit(l, op);
     } else {
         os_file_queue(&l->os, s->file, op, false);
@@ -365,7 +366,7 @@ static void uring_run(struct loop *base)
               0);
         l->must_enable = false;
     }
-    if (!l->has_run)
+    if (!l->has_run && RULE(lifting_of_thread_limit))
         ring_lift_thread_limit(l);
     l->thread = pthread_self();
     l->has_run = true;

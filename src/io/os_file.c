@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "io/aside.h"
 #include "io/disk_error.h"
@@ -171,7 +172,7 @@ int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_f
     const struct poller poller = poller_start(LOCK_TRY_MS, CLOSE_WAIT_MS);
 
     for (;;) {
-        const bool is_closing = atomic_load(&closing_count) > 0;
+        const bool is_closing = atomic_load(&closing_count) > 0 && RULE(wait_for_own_close);
         const int result = file_open(l, path, flags, out);
         if ((result != -EBUSY && result != -EWOULDBLOCK) || !is_closing || !poller_wait(&poller))
             return result;
@@ -193,7 +194,7 @@ void os_file_close(struct loop_file *base)
 
     check(f->ops_count == 0);
     list_remove(&f->link);
-    if (f->closes_aside) {
+    if (f->closes_aside && RULE(close_aside)) {
         atomic_fetch_add(&closing_count, 1);
         aside_dispose(base->loop, file_close_aside, f);
         return;
@@ -355,7 +356,9 @@ struct loop_op *os_files_dequeue(struct os_loop *l)
 {
     list_for_each (pos, &l->files_waiting) {
         struct os_file *f = container_of(pos, struct os_file, waiting_link);
-        if (!os_file_has_room(l, f))
+        if (!os_file_has_room(l, f) && MUTANT(full_file_stops_others))
+            break;
+        if (!os_file_has_room(l, f) && RULE(share_of_file))
             continue;
         struct loop_op *op = container_of(list_pop(&f->waiting), struct loop_op, link);
         list_remove(&f->waiting_link);

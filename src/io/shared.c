@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/mutant.h"
 
 void shared_close(int fd)
 {
@@ -214,7 +215,7 @@ int shared_file_create(const char *name, size_t len)
 
     if (fd < 0)
         return -errno;
-    if (ftruncate(fd, (off_t)len) == 0 && fcntl(fd, F_ADD_SEALS, SEALS) == 0)
+    if (ftruncate(fd, (off_t)len) == 0 && (!RULE(seals) || fcntl(fd, F_ADD_SEALS, SEALS) == 0))
         return fd;
     const int error = -errno;
     close(fd);
@@ -226,8 +227,8 @@ bool shared_file_is_sealed(int fd, size_t len)
     const int seals = fcntl(fd, F_GET_SEALS);
     struct stat st;
 
-    return seals >= 0 && (seals & SEALS) == SEALS && fstat(fd, &st) == 0 &&
-           st.st_size == (off_t)len;
+    return seals >= 0 && ((seals & SEALS) == SEALS || !RULE(seals)) && fstat(fd, &st) == 0 &&
+           (st.st_size == (off_t)len || !RULE(length_of_pair));
 }
 
 int shared_memory_create(struct shared_memory *m, size_t len, int *out)

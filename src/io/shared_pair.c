@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/mutant.h"
 #include "io/shared.h"
 
 /* The taker's descriptors, in the order in which they are sent. */
@@ -58,11 +59,13 @@ static int mailbox_prepare(int fd, uint8_t name[MAILBOX_NAME], const uint8_t *se
     struct rlimit files;
 
     /* A new descriptor gets the lowest free number. A pair is optional, so it leaves room for others. */
-    if (getrlimit(RLIMIT_NOFILE, &files) != 0 || (rlim_t)fd >= files.rlim_cur / 2)
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0 ||
+        ((rlim_t)fd >= files.rlim_cur / 2 && RULE(spare_descriptors)))
         return -EMFILE;
-    if (sender == NULL && shutdown(fd, SHUT_RD) != 0)
+    if (sender == NULL && RULE(shut_mailbox_of_maker) && shutdown(fd, SHUT_RD) != 0)
         return -errno;
-    const int error = sender != NULL ? mailbox_connect(fd, sender) : 0;
+    const int error =
+        sender != NULL && RULE(one_sender_for_taker) ? mailbox_connect(fd, sender) : 0;
     return error != 0 ? error : mailbox_bind(fd, name);
 }
 
@@ -111,6 +114,8 @@ static int bell_create(int *ringer, int *hearer)
 {
     struct epoll_event edge = {.events = EPOLLIN | EPOLLET};
 
+    if (MUTANT(bell_is_one_descriptor))
+        return (*hearer = dup(*ringer = eventfd(0, EFD_NONBLOCK))) < 0 ? -errno : 0;
     if ((*ringer = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) < 0 ||
         (*hearer = epoll_create1(EPOLL_CLOEXEC)) < 0 ||
         epoll_ctl(*hearer, EPOLL_CTL_ADD, *ringer, &edge) != 0)

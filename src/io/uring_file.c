@@ -7,6 +7,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/mutant.h"
 #include "io/disk_error.h"
 
 /* From Linux 6.12, <linux/blkdev.h>; it has a number space of its own. */
@@ -119,7 +120,7 @@ void uring_file_prepare(struct uring_loop *l, struct io_uring_sqe *sqe, struct u
     if (s->kind == URING_WRITE_DURABLE)
         sqe->rw_flags = RWF_DSYNC;
     /* The kernel first tries a transfer in our thread, and FUSE would wait there for its server. */
-    if (s->file->is_fuse)
+    if (s->file->is_fuse && RULE(thread_for_fuse))
         sqe->flags |= IOSQE_ASYNC;
 }
 

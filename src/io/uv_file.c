@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
 
@@ -60,7 +61,8 @@ void luv_works_init(struct luv_loop *l, uint32_t entries)
     const uint32_t share = file_threads();
 
     l->os.file_share = entries < share ? entries : share;
-    threads_init(&l->threads, UINT32_MAX, "file-io"); /* the files' shares are the limit */
+    /* The files' shares are the limit. */
+    threads_init(&l->threads, MUTANT(files_share_threads) ? share : UINT32_MAX, "file-io");
     list_init(&l->works_free);
 }
 

@@ -426,7 +426,8 @@ static void attempt_step(struct task *task)
     }
     if (!a->shake.busy && shake_step(&a->shake))
         attempt_judge(a);
-    else if (a->shake.hello.state == HELLO_AWAIT_WELCOME && a->site->turn == a)
+    else if (a->shake.hello.state == HELLO_AWAIT_WELCOME && a->site->turn == a &&
+             RULE(passing_of_hung_loop))
         attempt_await_roster(a, ROSTER_PATIENCE_NS);
 }
 

@@ -71,7 +71,8 @@ struct channel *channel_accept(struct conn *c, struct net *n, net_endpoint calle
     struct channel *ch = channel_create(c, n, caller, number, false);
 
     ch->intake = intake_of(n, caller);
-    credit_open(&ch->account, &ch->intake->credit);
+    credit_open(&ch->account,
+                RULE(credit_by_class) ? &ch->intake->credit : &n->intakes[INTAKE_NODES].credit);
     n->channels_incoming++;
     return ch;
 }
@@ -217,7 +218,8 @@ struct request *channel_admit(struct channel *ch, const struct frame *f)
     if (c->is_link) {
         credit_admit(&ch->account, credit_cost(f->body_len, f->data_len));
         channel_settle(ch);
-        if (r->pub.oneway && credit_is_mostly_owed(&ch->account)) /* no reply will carry it */
+        /* No reply will carry the credit of a one-way message. */
+        if (r->pub.oneway && credit_is_mostly_owed(&ch->account) && RULE(credit_without_reply))
             channel_note(ch, FRAME_CREDIT, credit_collect(&ch->account));
     }
     return r;

@@ -52,7 +52,8 @@ static bool conn_is_stuck(const struct conn *c, uint64_t now)
     if (!c->send_busy || now - c->send_since_ns < NET_STUCK_CALL_NS)
         return false;
     if (now - c->send_since_ns >= NET_STUCK_REPLY_NS && is_always_read &&
-        (list_empty(&c->sending_calls) || !list_empty(&c->sending_replies)))
+        ((list_empty(&c->sending_calls) && RULE(deadline_of_notes)) ||
+         !list_empty(&c->sending_replies)))
         return true;
     list_for_each (pos, &c->sending_calls) {
         if (call_is_over(container_of(pos, struct rpc_call, link)))

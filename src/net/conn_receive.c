@@ -106,7 +106,8 @@ static void rx_drop_call(struct conn *c)
 
 void conn_forget_call(struct conn *c, struct rpc_call *call)
 {
-    if (call->state == CALL_QUEUED) /* the next one may need less credit */
+    /* The next one may need less credit. */
+    if (call->state == CALL_QUEUED && RULE(send_after_cancel))
         channel_make_ready(channel_of_call(call));
     if (c->rx_call != call)
         return;

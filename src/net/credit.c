@@ -116,7 +116,8 @@ bool credit_want(struct credit_account *a, uint32_t cost)
         return true;
     const uint32_t room =
         MIN(pool->half - pool->standing, pool->half / STANDING_SHARES - a->standing);
-    const uint32_t more = MIN(room, MAX(CREDIT_BASE + a->standing, 2 * cost));
+    const uint32_t more =
+        MUTANT(window_ignores_pool) ? cost : MIN(room, MAX(CREDIT_BASE + a->standing, 2 * cost));
     a->standing += more;
     pool->standing += more;
     a->owed += account_repay(a, more);
@@ -125,7 +126,7 @@ bool credit_want(struct credit_account *a, uint32_t cost)
 
 bool credit_return(struct credit_account *a, uint32_t bytes)
 {
-    if (a->granted < CREDIT_BASE || bytes > a->granted - CREDIT_BASE)
+    if ((a->granted < CREDIT_BASE || bytes > a->granted - CREDIT_BASE) && RULE(limit_of_return))
         return false;
     const uint32_t standing = account_repay(a, bytes);
     a->granted -= bytes;
@@ -149,7 +150,7 @@ static bool account_borrow(struct credit_account *a, uint32_t bytes)
         return false;
     if (list_empty(&a->link))
         list_push(&pool->line, &a->link);
-    if (credit_next(pool) != a || bytes > pool->half - pool->lent)
+    if (credit_next(pool) != a || (bytes > pool->half - pool->lent && RULE(limit_of_loans)))
         return false;
     MARK(credit_is_lent);
     a->lent += bytes;

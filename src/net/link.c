@@ -144,7 +144,7 @@ static struct net *link_callee(const struct conn *c, net_endpoint e)
 static const char *link_take_open(struct conn *c, const struct frame *f)
 {
     if (!c->may_be_called || channel_find(c, f->channel, false) != NULL ||
-        c->channels_by_number.count >= link_channels_max(c))
+        (c->channels_by_number.count >= link_channels_max(c) && RULE(limit_of_channels)))
         return "it opened a channel against the rules";
     if (!trust_may_name(c, f->caller))
         return "it spoke for another endpoint";
@@ -183,7 +183,8 @@ static bool link_take_from_callee(struct channel *ch, const struct frame *f)
 
 const char *link_take_note(struct conn *c, const struct frame *f)
 {
-    if (c->notes.len / FRAME_HEADER > NOTES_PER_LINK + NOTES_PER_CHANNEL * link_channels_max(c))
+    if (c->notes.len / FRAME_HEADER > NOTES_PER_LINK + NOTES_PER_CHANNEL * link_channels_max(c) &&
+        RULE(limit_of_notes))
         return "the peer has stopped reading";
     if (f->type == FRAME_OPEN)
         return link_take_open(c, f);

@@ -218,7 +218,8 @@ static const struct stage_ops stage_shm = {shm_recv, shm_send, shm_close, shm_mo
 /* The node decides by what it sees itself, whatever the client has announced. */
 static bool shm_is_granted(const struct shm_conn *c)
 {
-    return c->home->conns_count <= SHM_CONNS_MAX && loop_conn_is_local(c->under.conn) &&
+    return (c->home->conns_count <= SHM_CONNS_MAX || !RULE(shm_limit_of_conns)) &&
+           (loop_conn_is_local(c->under.conn) || !RULE(shm_needs_one_host)) &&
            (!stage_is_encrypted(&c->under) || !RULE(shm_needs_plaintext));
 }
 

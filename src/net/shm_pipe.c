@@ -51,7 +51,7 @@ static void pipe_trim(struct shm_conn *c)
         needed = c->out.peak;
         c->out.peak = 0;
     }
-    if (needed < c->touched)
+    if (needed < c->touched && RULE(shm_trimming))
         shared_pair_discard(&c->setup.pair, c->out.bytes + needed, SHM_RING_SIZE - needed);
     pipe_set_touched(c, needed);
 }
@@ -217,6 +217,7 @@ void shm_pipe_close(struct shm_conn *c)
     /* A frozen client keeps its mapping, and the pages would stay charged to the node. */
     if (c->is_server && c->state == SHM_OPEN) {
         shm_ring_void(&c->out);
-        shared_pair_discard(&c->setup.pair, c->in.bytes, 2ul * SHM_RING_SIZE);
+        if (RULE(shm_discard_at_close))
+            shared_pair_discard(&c->setup.pair, c->in.bytes, 2ul * SHM_RING_SIZE);
     }
 }

@@ -91,7 +91,8 @@ int shm_setup_input(struct shm_setup *s, const uint8_t bytes[SHM_MESSAGE_SIZE])
 {
     struct shm_message m;
 
-    if (shm_message_decode(bytes, &m) != 0 || m.step != s->last.step + 1)
+    if (shm_message_decode(bytes, &m) != 0 ||
+        (m.step != s->last.step + 1 && RULE(shm_order_of_steps)))
         return -EPROTO;
     s->last = m;
     if (shm_setup_is_over(s))

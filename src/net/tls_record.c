@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "io/socket.h"
 
@@ -212,7 +213,7 @@ void tls_records_destroy(struct tls_records *r)
 static void direction_export(const struct direction *d, const struct suite *suite,
                              struct loop_tls_key *out)
 {
-    const uint64_t sequence = htobe64(d->traffic.sequence);
+    const uint64_t sequence = htobe64(RULE(sequence_for_kernel) ? d->traffic.sequence : 0);
 
     direction_expand(d, suite, "tls13 key", out->key, sizeof(out->key));
     memcpy(out->iv, d->iv, sizeof(out->iv));
@@ -223,7 +224,7 @@ bool tls_records_export(const struct tls_records *r, struct loop_tls_key *send,
                         struct loop_tls_key *receive)
 {
     if (r->suite->cipher != GNUTLS_CIPHER_AES_128_GCM || r->outcome.state != TLS_FLOWING ||
-        r->owes_update || r->held_len > 0 || r->message_have > 0)
+        ((r->owes_update || r->held_len > 0 || r->message_have > 0) && RULE(export_at_rest)))
         return false;
     direction_export(&r->send, r->suite, send);
     direction_export(&r->receive, r->suite, receive);
@@ -251,7 +252,7 @@ static size_t record_seal(struct tls_records *r, enum content_type type, struct 
         check(gcry_cipher_encrypt(cipher, body, direct, content.iov_base, direct) == 0);
     check(gcry_cipher_encrypt(cipher, body + direct, len + 1 - direct, NULL, 0) == 0);
     check(gcry_cipher_gettag(cipher, body + len + 1, TAG) == 0);
-    r->send.traffic.sequence++;
+    r->send.traffic.sequence += RULE(fresh_nonce);
     r->key_bytes += len + OVERHEAD;
     return len + OVERHEAD;
 }
@@ -271,8 +272,9 @@ static size_t records_seal_update(struct tls_records *r, uint8_t *wire)
 size_t tls_records_seal(struct tls_records *r, struct tls_source *from, uint8_t *wire)
 {
     check(r->outcome.state == TLS_FLOWING || r->outcome.state == TLS_CLOSED);
-    const size_t at =
-        r->owes_update || r->key_bytes >= r->key_bytes_max ? records_seal_update(r, wire) : 0;
+    const size_t at = r->owes_update || (r->key_bytes >= r->key_bytes_max && RULE(limit_of_key))
+                          ? records_seal_update(r, wire)
+                          : 0;
     const struct iovec content = tls_source_peek(from, wire + at + HEADER);
 
     tls_source_skip(from, content.iov_len);
@@ -322,10 +324,12 @@ static void message_take_update(struct tls_records *r, const uint8_t *body, size
 {
     if (body[0] > 1) {
         records_fail(r, GNUTLS_A_ILLEGAL_PARAMETER);
-    } else if (len > 1 || ++r->received_updates > UPDATES_FREE + r->received_bytes / UPDATE_BYTES) {
+    } else if ((len > 1 && RULE(update_ends_record)) ||
+               (++r->received_updates > UPDATES_FREE + r->received_bytes / UPDATE_BYTES &&
+                RULE(limit_of_updates))) {
         records_fail(r, GNUTLS_A_UNEXPECTED_MESSAGE);
     } else {
-        r->owes_update |= body[0] == 1;
+        r->owes_update |= body[0] == 1 && RULE(update_on_request);
         direction_update_key(&r->receive, r->suite);
     }
 }
@@ -367,7 +371,7 @@ static bool record_measure(struct tls_records *r, const struct iovec *wire, size
     const size_t sealed_len = (size_t)header[3] << 8 | header[4];
     if (header[0] != CONTENT_DATA)
         records_fail(r, GNUTLS_A_UNEXPECTED_MESSAGE);
-    else if (sealed_len > TLS_CONTENT_MAX + 1 + TAG)
+    else if (sealed_len > TLS_CONTENT_MAX + 1 + TAG && RULE(limit_of_record))
         records_fail(r, GNUTLS_A_RECORD_OVERFLOW);
     else if (sealed_len < TAG)
         records_fail(r, GNUTLS_A_BAD_RECORD_MAC);
@@ -389,11 +393,13 @@ static bool record_open_direct(struct tls_records *r, struct iovec *wire, size_t
     direction_begin(&r->receive, wire->iov_base);
     check(gcry_cipher_decrypt(cipher, to, len, body, len) == 0);
     check(gcry_cipher_decrypt(cipher, &type, 1, body + len, 1) == 0);
-    if (gcry_cipher_checktag(cipher, body + len + 1, TAG) != 0 || type != CONTENT_DATA) {
-        memset(to, 0, len);
+    if ((gcry_cipher_checktag(cipher, body + len + 1, TAG) != 0 && RULE(tag_of_direct_record)) ||
+        (type != CONTENT_DATA && RULE(type_of_direct_record))) {
+        if (RULE(erasing_of_direct_record))
+            memset(to, 0, len);
         return false;
     }
-    r->receive.traffic.sequence++;
+    r->receive.traffic.sequence += RULE(order_of_records);
     r->received_bytes += len;
     wire_skip(wire, len + OVERHEAD);
     return true;
@@ -408,12 +414,13 @@ static void record_open_in_place(struct tls_records *r, struct iovec *wire, size
 
     direction_begin(&r->receive, wire->iov_base);
     check(gcry_cipher_decrypt(cipher, body, plain_len, NULL, 0) == 0);
-    if (gcry_cipher_checktag(cipher, body + plain_len, TAG) != 0) {
-        memset(body, 0, plain_len);
+    if (gcry_cipher_checktag(cipher, body + plain_len, TAG) != 0 && RULE(tag_of_held_record)) {
+        if (RULE(erasing_of_held_record))
+            memset(body, 0, plain_len);
         records_fail(r, GNUTLS_A_BAD_RECORD_MAC);
         return;
     }
-    r->receive.traffic.sequence++;
+    r->receive.traffic.sequence += RULE(order_of_records);
     while (len > 0 && body[len - 1] == 0)
         len--;
     const uint8_t type = len > 0 ? body[--len] : 0;
@@ -421,7 +428,7 @@ static void record_open_in_place(struct tls_records *r, struct iovec *wire, size
         records_take_handshake(r, body, len);
     else if (type == CONTENT_ALERT && len > 0 && r->message_have == 0)
         records_take_alert(r, body, len);
-    else if (type == CONTENT_DATA && r->message_have == 0)
+    else if (type == CONTENT_DATA && (r->message_have == 0 || MUTANT(data_within_message)))
         r->held_len = len;
     else
         records_fail(r, GNUTLS_A_UNEXPECTED_MESSAGE);
@@ -445,6 +452,8 @@ size_t tls_records_open(struct tls_records *r, struct iovec *wire, uint8_t *to, 
 {
     size_t have = 0, plain_len = 0;
 
+    if (MUTANT(record_error_is_forgotten))
+        r->outcome.state = TLS_FLOWING;
     while (have < room && r->outcome.state == TLS_FLOWING) {
         if (r->held_len > 0) {
             have += records_copy_held(r, wire, to + have, room - have);

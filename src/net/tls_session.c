@@ -6,6 +6,7 @@
 #include <gnutls/x509.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "io/socket.h"
 #include "net/token.h"
@@ -121,8 +122,10 @@ static bool session_sequence(gnutls_session_t session, bool is_read, uint64_t *o
 /* A missing secret would be all zeros, and two of our own peers would not even notice. */
 static bool session_can_hand_over(const struct tls_conn *c)
 {
-    return c->tls->records_bytes_max > 0 && c->has_send_secret && c->has_receive_secret &&
-           gnutls_protocol_get_version(c->session) == GNUTLS_TLS1_3 && !c->wants_short_records &&
+    return c->tls->records_bytes_max > 0 &&
+           ((c->has_send_secret && c->has_receive_secret) || !RULE(both_secrets)) &&
+           gnutls_protocol_get_version(c->session) == GNUTLS_TLS1_3 &&
+           (!c->wants_short_records || !RULE(short_records)) &&
            gnutls_record_check_pending(c->session) == 0;
 }
 

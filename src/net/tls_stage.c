@@ -25,6 +25,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "io/socket.h"
 
@@ -120,6 +121,8 @@ static int errno_of(ssize_t error)
 /* A client learns only after its handshake that it is refused. A complaint about a damaged record is no refusal. */
 static int errno_of_alert(gnutls_alert_description_t alert)
 {
+    if (MUTANT(damage_is_refusal))
+        return -EACCES;
     return alert == GNUTLS_A_BAD_RECORD_MAC || alert == GNUTLS_A_RECORD_OVERFLOW ||
                    alert == GNUTLS_A_UNEXPECTED_MESSAGE
                ? -EPIPE
@@ -306,15 +309,17 @@ static void tls_read_records(struct tls_conn *c)
 
     c->in_begin = c->in_end - (uint32_t)wire.iov_len;
     c->has_received |= have > 0;
-    if (outcome.state == TLS_BROKEN && !c->tx_busy) {
+    if (outcome.state == TLS_BROKEN && (!c->tx_busy || MUTANT(alert_joins_send)) && RULE(alert)) {
         c->out_end +=
             (uint32_t)tls_records_seal_alert(c->records, tls_out_reserve(c, TLS_SEAL_EXTRA));
         tls_flush(c);
     }
-    if (outcome.state == TLS_BROKEN)
+    if (outcome.state == TLS_BROKEN && RULE(end_at_broken_record))
         c->error = -EPIPE;
     else if (outcome.state == TLS_ALERTED)
         c->error = errno_of_alert(outcome.alert);
+    if (c->error != 0 && MUTANT(error_overtakes_data))
+        return;
     if (have > 0 || (c->error == 0 && (outcome.state == TLS_CLOSED || c->is_over)))
         tls_end(&c->receive, (int64_t)have);
     else
@@ -374,7 +379,7 @@ static void tls_step(struct task *task)
     }
     if (c->state == TLS_SHAKING && c->error == 0)
         tls_shake(c);
-    if (c->state == TLS_LEAVING)
+    if (c->state == TLS_LEAVING && RULE(flush_of_handshake))
         tls_flush(c); /* the handshake's end may have waited for an earlier send */
     if (c->state == TLS_LEAVING && !c->tx_busy)
         c->state = TLS_OPEN; /* only now it can be moved */

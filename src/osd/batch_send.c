@@ -58,7 +58,7 @@ static uint32_t batch_ended(const struct osd_batch *b, const struct wire_results
 {
     uint32_t ended = 0;
 
-    if (results->number != b->number || results->count != b->count)
+    if ((results->number != b->number && RULE(number_of_results)) || results->count != b->count)
         return 0;
     for (uint32_t i = 0; i < b->count; i++)
         ended |= (uint32_t)(results->errors[i] != WIRE_RESULT_PENDING) << i;
@@ -207,7 +207,8 @@ static uint32_t batch_gather(struct osd *o, struct osd_leg *legs[WIRE_BATCH_MAX]
         pos = pos->next;
         if (leg->osd != first->osd)
             continue;
-        if (!leg_may_share(o, leg) || bytes + leg->bytes > OSD_BATCH_BYTES ||
+        if (!leg_may_share(o, leg) ||
+            (bytes + leg->bytes > OSD_BATCH_BYTES && RULE(limit_of_batch)) ||
             leg->call.to_incarnation != first->call.to_incarnation) {
             if (MUTANT(batch_overtakes))
                 continue;

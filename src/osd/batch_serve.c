@@ -174,7 +174,9 @@ void osd_batch_handle(struct osd *o, struct rpc_request *req)
         rpc_reply_status(req, -EINVAL);
         return;
     }
-    struct served *s = all->parts + m.count <= PARTS_MAX ? pool_get(&all->served_pool) : NULL;
+    struct served *s = all->parts + m.count <= PARTS_MAX || !RULE(limit_of_parts)
+                           ? pool_get(&all->served_pool)
+                           : NULL;
     if (s == NULL) {
         rpc_reply_status(req, -EBUSY); /* they come again alone, as the net admits them */
         return;

@@ -180,7 +180,8 @@ static void contract_pair_close(struct contract_pair *p)
 struct contract_task {
     struct task task;
     struct loop *loop;
-    uint32_t runs;
+    uint32_t runs, runs_of_other; /* when this one ran last */
+    const struct contract_task *other;
     bool again;
 };
 
@@ -189,6 +190,8 @@ static void contract_task_step(struct task *task)
     struct contract_task *t = container_of(task, struct contract_task, task);
 
     t->runs++;
+    if (t->other != NULL)
+        t->runs_of_other = t->other->runs;
     if (t->again)
         loop_wake(t->loop, task);
 }
@@ -212,19 +215,25 @@ static void a_task_woken_twice_runs_once_and_not_at_once(void **state)
     assert_int_equal(t.runs, 1);
 }
 
+static bool contract_has_run_for_turns(void *arg)
+{
+    return ((struct contract_task *)arg)->runs > 10000;
+}
+
 static void a_last_task_runs_after_the_others_even_if_they_never_rest(void **state)
 {
     struct contract_env *env = *state;
-    struct contract_task last = {.loop = env->loop}, busy = {.loop = env->loop, .again = true};
+    struct contract_task busy = {.loop = env->loop, .again = true};
+    struct contract_task last = {.loop = env->loop, .other = &busy};
 
     task_init(&last.task, contract_task_step);
     task_init(&busy.task, contract_task_step);
     loop_wake_last(env->loop, &last.task);
     loop_wake(env->loop, &busy.task);
-    contract_wait_true(env, contract_has_run, &last);
-    assert_true(busy.runs > 1);
-    assert_int_equal(last.runs, 1);
+    contract_wait_true(env, contract_has_run_for_turns, &busy);
     task_cancel(&busy.task);
+    assert_int_equal(last.runs, 1);
+    assert_true(last.runs_of_other > 1);
 }
 
 struct contract_timer {

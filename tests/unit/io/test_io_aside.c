@@ -23,6 +23,7 @@ static struct {
     struct loop_file *file;
     struct loop_op op;
     atomic_uint ticks;
+    atomic_bool home_turns;
     bool has_written, is_done;
 } w;
 
@@ -32,6 +33,7 @@ static atomic_uint hang_ticks;
 /* Replaces the C library's. It hangs until the home loop has turned for a while. */
 int close(int fd)
 {
+    check(fd != hanging_fd || gettid() != getpid()); /* the home has the first thread */
     while (fd == hanging_fd && w.ticks < hang_ticks)
         sleep_ms(1);
     if (fd == hanging_fd) {
@@ -48,8 +50,13 @@ static void on_tick(struct loop_timer *t)
     loop_timer_start(w.home, t, loop_now(w.home) + NS_PER_MS);
 }
 
+/* Aside, it gives the home time to go on too early. */
 static void on_written(struct loop_op *op)
 {
+    const unsigned until = w.ticks + 5;
+
+    while (op->loop != w.home && w.home_turns && w.ticks < until)
+        sleep_ms(1);
     w.has_written = op->result == 1;
     if (w.is_done)
         loop_stop(w.home);
@@ -103,6 +110,7 @@ static void check_life(enum loop_kind kind)
     struct loop_file *again;
 
     begin(kind);
+    w.home_turns = true;
     loop_run(w.home);
     assert_true(w.has_written && list_empty(&os_loop(w.home)->ends));
     assert_int_equal(loop_file_size(w.file), 2);

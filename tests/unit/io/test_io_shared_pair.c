@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -138,6 +139,22 @@ static void a_mailbox_that_is_not_there_is_an_error(void **state)
     assert_int_equal(shared_pair_make(&maker, LEN, maker_box, taker_name), -ECONNREFUSED);
 }
 
+static void half_of_the_descriptors_are_left_to_others(void **state)
+{
+    uint8_t name[MAILBOX_NAME];
+    struct rlimit files;
+    const int next = dup(maker_box);
+
+    (void)state;
+    assert_int_equal(close(next), 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    const struct rlimit few = {2 * (rlim_t)next, files.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
+    const int result = mailbox_open_maker(name);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(result, -EMFILE);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, open_boxes, close_all)
 
 int main(void)
@@ -149,6 +166,7 @@ int main(void)
         TEST(memory_of_another_length_is_not_taken),
         TEST(only_the_maker_can_send_and_only_to_the_taker),
         TEST(a_mailbox_that_is_not_there_is_an_error),
+        TEST(half_of_the_descriptors_are_left_to_others),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -224,6 +224,130 @@ static void an_idle_loop_sleeps_although_the_kernel_claims_to_have_work(void **s
     loop_destroy(sleeper.loop);
 }
 
+/* ---- Disks that hang ---- */
+
+enum { SHARE = 8, DEEP = 3 * SHARE };
+
+static struct loop_file *plain_file(struct loop *l)
+{
+    static const char path[] = "./test_io_uring.f";
+    struct loop_file *f;
+
+    assert_int_equal(loop_file_open(l, path, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &f), 0);
+    assert_int_equal(loop_unlink(l, path), 0);
+    os_file(f)->is_memory = false; /* or the loop itself would do the transfers on tmpfs */
+    return f;
+}
+
+/* An empty pipe stands for the disk. All happens in one run, since its end waits for the file ops. */
+static struct {
+    struct loop *loop;
+    struct loop_timer timer;
+    struct loop_file *hung, *sound;
+    int pipe[2];
+    struct loop_op reads[DEEP], writes[DEEP];
+    uint8_t bytes[DEEP];
+    uint32_t reads_started, reads_busy, read, written, written_meanwhile;
+} hang;
+
+static void hang_end(void)
+{
+    loop_timer_stop(hang.loop, &hang.timer);
+    hang.written_meanwhile = hang.written;
+    assert_int_equal(write(hang.pipe[1], (uint8_t[DEEP]){0}, DEEP), DEEP);
+}
+
+static void hang_on_read(struct loop_op *op)
+{
+    assert_int_equal(op->result, 1);
+    if (++hang.read == DEEP)
+        loop_stop(hang.loop);
+}
+
+static void hang_on_written(struct loop_op *op)
+{
+    assert_int_equal(op->result, 1);
+    if (++hang.written == DEEP && loop_timer_is_running(&hang.timer))
+        hang_end();
+}
+
+/* Each read has its own turn, so the submission queue has room for it. */
+static void hang_on_timer(struct loop_timer *t)
+{
+    if (hang.reads_started < DEEP) {
+        const uint32_t i = hang.reads_started++;
+        loop_op_init(&hang.reads[i], hang_on_read);
+        loop_read(hang.loop, &hang.reads[i], hang.hung, &hang.bytes[i], 1, 0);
+        loop_timer_start(hang.loop, t, loop_now(hang.loop) + NS_PER_MS);
+    } else if (hang.reads_busy == 0) {
+        hang.reads_busy = os_file(hang.hung)->ops_busy;
+        for (int i = 0; i < DEEP; i++) {
+            loop_op_init(&hang.writes[i], hang_on_written);
+            loop_write(hang.loop, &hang.writes[i], hang.sound, "x", 1, 0);
+        }
+        loop_timer_start(hang.loop, t, loop_now(hang.loop) + 20 * NS_PER_S);
+    } else {
+        hang_end();
+    }
+}
+
+static void a_file_that_hangs_takes_only_its_share_of_the_ring(void **state)
+{
+    (void)state;
+    assert_int_equal(loop_create(&hang.loop, LOOP_URING, SHARE), 0);
+    hang.hung = plain_file(hang.loop);
+    hang.sound = plain_file(hang.loop);
+    assert_int_equal(pipe(hang.pipe), 0);
+    assert_true(dup2(hang.pipe[0], os_file(hang.hung)->fd) >= 0);
+    loop_timer_init(&hang.timer, hang_on_timer);
+    hang_on_timer(&hang.timer);
+    loop_run(hang.loop);
+    assert_int_equal(hang.reads_busy, SHARE);
+    assert_int_equal(hang.written_meanwhile, DEEP);
+    loop_destroy(hang.loop);
+    close(hang.pipe[0]);
+    close(hang.pipe[1]);
+}
+
+static void the_kernel_allows_more_threads_than_one_file_can_block(void **state)
+{
+    unsigned limits[2] = {0, 0}; /* zeros only ask */
+    struct loop *l;
+
+    (void)state;
+    assert_int_equal(loop_create(&l, LOOP_URING, SHARE), 0);
+    loop_stop(l);
+    loop_run(l);
+    struct io_uring *ring = &uring_loop(l)->ring;
+    const unsigned by_default = *ring->sq.kring_entries; /* at most */
+    const int result = io_uring_register_iowq_max_workers(ring, limits);
+    loop_destroy(l);
+    if (result != 0) /* Linux before 5.15 */
+        skip();
+    assert_true(limits[0] > by_default);
+}
+
+/* tests/process/disks/shared_loop.sh has a real server that hangs. */
+static void only_transfers_on_fuse_go_straight_to_the_kernels_threads(void **state)
+{
+    (void)state;
+    for (int is_fuse = 0; is_fuse <= 1; is_fuse++) {
+        struct flagged write = {0};
+        struct loop *l;
+        assert_int_equal(loop_create(&l, LOOP_URING, SHARE), 0);
+        struct loop_file *f = plain_file(l);
+        const struct io_uring_sq *sq = &uring_loop(l)->ring.sq;
+        const struct io_uring_sqe *next = &sq->sqes[sq->sqe_tail & *sq->kring_mask];
+        os_file(f)->is_fuse = is_fuse;
+        loop_op_init(&write.op, on_done_stop);
+        loop_write(l, &write.op, f, "x", 1, 0);
+        assert_int_equal((next->flags & IOSQE_ASYNC) != 0, is_fuse);
+        loop_run(l);
+        assert_int_equal(write.op.result, 1);
+        loop_destroy(l);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +357,9 @@ int main(void)
         cmocka_unit_test(a_region_that_is_refused_is_memory_like_any_other),
         cmocka_unit_test(the_end_of_its_own_send_keeps_no_loop_awake),
         cmocka_unit_test(an_idle_loop_sleeps_although_the_kernel_claims_to_have_work),
+        cmocka_unit_test(a_file_that_hangs_takes_only_its_share_of_the_ring),
+        cmocka_unit_test(the_kernel_allows_more_threads_than_one_file_can_block),
+        cmocka_unit_test(only_transfers_on_fuse_go_straight_to_the_kernels_threads),
     };
     int failed = real_run(LOOP_URING, 0) + real_run(LOOP_URING, BUSY_POLL_NS);
 

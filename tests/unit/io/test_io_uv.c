@@ -139,7 +139,15 @@ struct disk {
     struct flagged flushes[HUNG_OPS];
 };
 
-/* Returns once each disk's share of threads hangs. */
+/* Returns once each file's share of threads hangs. */
+static void files_await_hanging(int count)
+{
+    for (int ms = 0; ms < 20000 && flushes_hung < count * POOL_SHARE; ms++)
+        usleep(1000);
+    disks_hang = flushes_hung == count * POOL_SHARE;
+    assert_int_equal(flushes_hung, count * POOL_SHARE);
+}
+
 static struct disk *disks_start_hanging(int count)
 {
     struct disk *disks = calloc((size_t)count, sizeof(*disks));
@@ -155,10 +163,7 @@ static struct disk *disks_start_hanging(int count)
             loop_flush(d->loop, &d->flushes[i].op, f);
         }
     }
-    for (int ms = 0; ms < 20000 && flushes_hung < count * POOL_SHARE; ms++)
-        usleep(1000);
-    disks_hang = flushes_hung == count * POOL_SHARE;
-    assert_int_equal(flushes_hung, count * POOL_SHARE);
+    files_await_hanging(count);
     return disks;
 }
 
@@ -248,6 +253,7 @@ static void a_file_does_not_wait_behind_the_queues_of_others(void **state)
             loop_flush(disk->loop, &flushes[k][i].op, f);
         }
     }
+    files_await_hanging(1 + MORE_FILES);
     loop_op_init(&write.op, on_log_written);
     loop_write(disk->loop, &write.op, pool_file(disk->loop), "x", 1, 0);
     loop_run(disk->loop);

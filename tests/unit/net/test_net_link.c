@@ -261,19 +261,6 @@ static void a_hung_osd_stops_no_other_and_no_reply(void **state)
     assert_int_equal(losses(), 0);
 }
 
-static void clients_that_have_all_their_credit_parked_stop_no_node(void **state)
-{
-    (void)state;
-    world_open(plain);
-    end_of(20)->hangs = true;
-    for (uint32_t i = 0; i < 20; i++)
-        start(CLIENT, 20, NET_DATA_MAX);
-    pass(S);
-    end_of(20)->hangs = false;
-    for (uint32_t i = 0; i < 20; i++)
-        assert_int_equal(call(10, 20, NET_DATA_MAX), 0);
-}
-
 static void ignore_call(struct rpc_call *c)
 {
     (void)c;
@@ -387,6 +374,23 @@ static void a_peer_that_overruns_its_credit_loses_its_link(void **state)
     assert_true(raw.is_closed);
 }
 
+static void clients_that_have_all_their_credit_parked_stop_no_node(void **state)
+{
+    (void)state;
+    world_open(plain);
+    end_of(20)->hangs = true;
+    for (uint32_t i = 0; i < 20; i++)
+        start(CLIENT, 20, NET_DATA_MAX);
+    pass(S);
+    raw_open_as_client(); /* a second one, which asks for more than is left */
+    raw_open_channel(net_endpoint_make(NET_CLIENT, 7), 20);
+    raw_add((struct frame){.type = FRAME_WANT, .channel = 1, .credit = CREDIT_COST_MAX}, NULL);
+    raw_send();
+    end_of(20)->hangs = false;
+    for (uint32_t i = 0; i < 20; i++)
+        assert_int_equal(call(10, 20, NET_DATA_MAX), 0);
+}
+
 static void a_peer_that_sits_on_a_loan_loses_its_link(void **state)
 {
     (void)state;
@@ -422,6 +426,22 @@ static void a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_
 }
 
 /* Its socket fills with notes, so no call or reply is in the send that is stuck. */
+/* Sooner than a send that is stuck would end it. */
+static void a_peer_that_lets_notes_pile_up_loses_its_link(void **state)
+{
+    (void)state;
+    world_open(plain);
+    raw_open_as_client();
+    raw.has_stopped_reading = true;
+    const uint64_t until = sim_now(w.sim) + NET_STUCK_REPLY_NS / 2;
+    while (conns_of(2) > 0 && sim_now(w.sim) < until) {
+        while (raw.len + FRAME_HEADER <= RAW_BYTES)
+            raw_open_channel(net_endpoint_make(NET_CLIENT, 7), 29);
+        raw_send();
+    }
+    assert_int_equal(conns_of(2), 0);
+}
+
 static void a_node_that_talks_but_does_not_read_loses_its_link(void **state)
 {
     const struct frame refused = {
@@ -673,14 +693,15 @@ int main(void)
         cmocka_unit_test(no_call_is_lost_with_a_link_that_closes_for_want_of_calls),
         LINK_TEST(the_previous_release_gets_a_connection_for_each_pair_and_direction),
         LINK_TEST(a_hung_osd_stops_no_other_and_no_reply),
-        LINK_TEST(clients_that_have_all_their_credit_parked_stop_no_node),
         LINK_TEST(messages_without_replies_never_wait_for_credit),
         LINK_TEST(no_request_overtakes_a_parked_one),
         LINK_TEST(a_cancelled_call_that_lacked_credit_holds_up_no_smaller_one),
         LINK_TEST(the_credit_of_a_lost_link_serves_others),
         LINK_TEST(a_peer_that_overruns_its_credit_loses_its_link),
+        LINK_TEST(clients_that_have_all_their_credit_parked_stop_no_node),
         LINK_TEST(a_peer_that_sits_on_a_loan_loses_its_link),
         LINK_TEST(a_client_that_opens_far_more_channels_than_there_are_osds_loses_its_link),
+        LINK_TEST(a_peer_that_lets_notes_pile_up_loses_its_link),
         LINK_TEST(a_node_that_talks_but_does_not_read_loses_its_link),
         LINK_TEST(a_lost_link_is_reported_to_every_osd_for_every_peer),
         LINK_TEST(a_silent_peer_is_reported_in_its_last_incarnation),

@@ -438,6 +438,30 @@ static void the_handshake_is_all_sent_though_an_earlier_send_completes_late(void
     world_close();
 }
 
+static void no_alert_is_added_to_a_send_that_is_under_way(void **state)
+{
+    (void)state;
+    world_open(1, TLS13("AES-128-GCM"), true);
+    shake();
+    assert_int_equal(gnutls_record_send(w.peer, "a", 1), 1);
+    assert_int_equal(receive(), 1);
+    struct tls_conn *c = w.stage.tls;
+    void (*const on_sent)(struct loop_op *) = c->tx.done;
+    c->tx.done = on_withheld;
+    stage_send(&w.stage, transfer_begin(&w.send), &(struct iovec){stream, 1}, 1);
+    const uint32_t sealed = c->out_end;
+    assert_int_equal(gnutls_record_send(w.peer, "b", 1), 1);
+    from_peer.bytes[from_peer.end - 1] ^= 1;
+    stage_recv(&w.stage, transfer_begin(&w.receive), received, STREAM);
+    for (int i = 0; i < TURNS_MAX && c->error == 0; i++)
+        turn();
+    assert_int_equal(c->out_end, sealed);
+    c->tx.done = on_sent;
+    on_sent(&c->tx);
+    assert_int_equal(receive(), -EPIPE);
+    world_close();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -449,6 +473,7 @@ int main(void)
         cmocka_unit_test(a_record_that_is_cut_short_gives_no_data),
         cmocka_unit_test(no_record_is_sealed_with_a_secret_that_gnutls_has_not_given),
         cmocka_unit_test(the_handshake_is_all_sent_though_an_earlier_send_completes_late),
+        cmocka_unit_test(no_alert_is_added_to_a_send_that_is_under_way),
     };
 
     for (size_t i = 0; i < STREAM; i++) /* with runs of zeros, which look like padding */
