@@ -267,7 +267,7 @@ struct peer {
     uint32_t attempts; /* in the kernel, abandoned ones too */
     struct loop_timer timer;
     uint32_t shakes_late; /* handshakes in a row that took too long */
-    bool needs_tls; /* it has refused a plain hello, as it does locally once it enforces host keys */
+    bool needs_tls;       /* it has refused a plain hello: a local node that enforces host keys */
     uint64_t backoff_ns;
     uint64_t not_before_ns;
     struct refusal refusal;
