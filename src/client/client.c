@@ -110,7 +110,7 @@ static void client_id_step(struct task *task)
         return;
 
     case CLIENT_ID_FENCED:
-        if (c->named_count == 0)
+        if (c->named_count == 0 && !c->holds.is_retired)
             client_id_ask(c);
         return;
     }
@@ -121,7 +121,8 @@ void client_set_fenced(struct client *c)
     if (c->id_state != CLIENT_ID_VALID)
         return;
 
-    log_warn("client", "fenced id=%llu", (unsigned long long)c->id);
+    if (!c->holds.is_retired)
+        log_warn("client", "fenced id=%llu", (unsigned long long)c->id);
     client_id_move(c, CLIENT_ID_FENCED);
     c->status.fenced_total++;
     client_tell_parts_of_id(c);

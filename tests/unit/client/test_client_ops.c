@@ -713,6 +713,20 @@ static void fenced_write_that_was_never_executed_goes_on_under_a_new_id(void **s
     world_deinit(&w);
 }
 
+/* The map without its id may come before the answer to giving that back. */
+static void a_retired_client_asks_for_no_new_id(void **state)
+{
+    (void)state;
+    struct world w;
+
+    world_init(&w);
+    client_retire(w.client);
+    client_set_fenced(w.client);
+    world_run(&w);
+    assert_null(w.id_call);
+    world_deinit(&w);
+}
+
 static void fenced_write_that_may_have_been_executed_ends(void **state)
 {
     (void)state;
@@ -837,6 +851,7 @@ int main(void)
         cmocka_unit_test(deleted_image_ends_ops_but_a_late_osd_does_not),
         cmocka_unit_test(writes_wait_for_the_client_id_and_reads_do_not),
         cmocka_unit_test(fenced_write_that_was_never_executed_goes_on_under_a_new_id),
+        cmocka_unit_test(a_retired_client_asks_for_no_new_id),
         cmocka_unit_test(fenced_write_that_may_have_been_executed_ends),
         cmocka_unit_test(fence_in_the_map_ends_writes_that_wait),
         cmocka_unit_test(refused_connection_is_reported_for_the_incarnation_we_tried),
