@@ -89,8 +89,9 @@ static struct meta_command command_keeping_bystanders(struct allow *a)
     a->changes[0] = meta_rule_set_of(&a->rule, false);
     for (uint32_t n = 0; n < a->bystanders.count; n++)
         a->changes[1 + n] = meta_rule_set_of(&a->bystanders.grants[n], false);
-    return (struct meta_command){.kind = META_GRANTS_KEEP,
-                                 .grants_keep = {a->changes, 1 + a->bystanders.count}};
+    return (struct meta_command){
+        .kind = META_GRANTS_KEEP,
+        .grants_keep = {.changes = a->changes, .changes_count = 1 + a->bystanders.count}};
 }
 
 /* False: the request is answered instead. */
