@@ -372,7 +372,8 @@ static void take_args(struct input *in, const struct meta_command_type *type, ch
     static uint64_t memory[1024];
     char *items = (char *)memory;
 
-    for (const struct meta_arg *f = type->fields; f < type->fields + type->fields_count; f++) {
+    for (size_t n = 0; n < type->fields_count; n++) {
+        const struct meta_arg *f = &type->fields[n];
         if (f->type != META_ARG_LIST) {
             take_value(in, f, args);
             continue;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "store/index/lookup.h"
+#include "store/paged/space_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -47,7 +48,9 @@ static void query(struct store *s)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct store s = {0};
+    struct space space = {.charge_max =
+                              size % 2 == 0 ? UINT32_MAX : 0}; /* room for sums, or none */
+    struct store s = {.space = &space};
     struct tree_key last = {0};
     struct tree_change change;
     struct catalog_row row;
