@@ -90,10 +90,10 @@ kill -CONT "$(node_pid "$(of 2 dir)")"
 until_true 60 is_whole 0 || fail "not whole after a pause"
 
 refused 6 "overwrites" "$skerry" bench b1 --pattern write --dir "$(of 0 dir)"
-tools() { cli meta dump | jq -c '[.client[] | select(.node == 0) | .id]'; }
-before=$(tools) # the numbers of interrupted runs may expire meanwhile
+last_tool() { cli meta dump | jq '[.client[] | select(.node == 0) | .id] | last'; }
+before=$(last_tool)
 refused 3 "no image other" "$skerry" bench other --dir "$(of 0 dir)"
-tools | jq -e ". - $before == []" >/dev/null || fail "a run that fails keeps its number"
+[ "$(last_tool)" = "$before" ] || fail "a run that fails keeps its number"
 refused 3 "there is no node in" "$skerry" bench b1 --dir "$dir"
 refused 2 "multiple of 4096" "$skerry" bench b1 --verify --size 512 --dir "$(of 0 dir)"
 cli image lock b1 10.9.9.9 >/dev/null
