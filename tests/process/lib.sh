@@ -201,25 +201,12 @@ disk_of() { readlink -f "$(of "$1" dir)"/osd/*; }
 
 # rot INDEX TEXT: a byte of the block of that node's disk that begins with the text.
 rot() {
-    python3 - "$(disk_of "$1")" "$2" <<'PYTHON' || fail "the block is not on node $1"
-import os, sys
-path, text = sys.argv[1], sys.argv[2].encode()
-f = os.open(path, os.O_RDWR)
-at = 0
-while True: # data only: the file is large, and has holes
-    try:
-        at = os.lseek(f, at, os.SEEK_DATA) // 4096 * 4096
-    except OSError:
-        sys.exit(1)
-    data = os.pread(f, 1 << 20, at)
-    for k in range(0, len(data), 4096):
-        if data.startswith(text, k):
-            os.pwrite(f, b"#", at + k + 100)
-            os.fsync(f)
-            sys.exit(0)
-    at += len(data)
-PYTHON
+    python3 -B -c 'import sparse, sys; sys.exit(not sparse.rot(sys.argv[1], sys.argv[2].encode()))' "$(disk_of "$1")" "$2" ||
+        fail "the block is not on node $1"
 }
+
+# sum_of FILE: cksum for sparse files.
+sum_of() { python3 -B -m sparse "$1"; }
 
 # ---- Verified random writes ----
 

@@ -1,10 +1,10 @@
 """A recovery from an outdated copy: only a stale disk has a readable one. And a disk that was left out returns."""
 
-import mmap
 import os
 import shutil
 import subprocess
 
+import sparse
 from reinstalled import KEY, Reinstalled, offline, refuses
 from sites import DIR, KIB, MIB, noise, step, until
 
@@ -12,11 +12,9 @@ site = Reinstalled("site", nodes=3, size="128M", empty=True)
 
 
 def damage_copies(path):
-    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as disk:
-        places = [at for at in range(0, len(disk), 4 * KIB) if disk[at:at + 4] == b"SKBX"]
-        assert places
-        for at in places:
-            disk[at + 70] ^= 1
+    places = [at + 70 for at in sparse.blocks(path, b"SKBX")]
+    assert places
+    sparse.flip(path, places)
 
 
 step("one disk stays behind")

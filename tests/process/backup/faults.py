@@ -1,13 +1,13 @@
 """A bad block, a pool that is down and a target that hangs each cost a backup only what they touch."""
 
 import json
-import mmap
 import os
 import pathlib
 import signal
 import struct
 import time
 
+import sparse
 from nfs_load import CREATE, GUARDED, LOOKUP, MKDIR, NFS, READ, Client, opaque
 from sites import CHUNK, DIR, KIB, MIB, Site, Store, noise, step, until
 
@@ -17,15 +17,10 @@ site = Site("one", size="300M")
 
 def flip(block):
     """Changes a bit of the stored block with these contents. Returns the function that undoes that."""
-    def change(at):
-        with pathlib.Path(site.node["dir"], "disk").open("r+b") as disk:
-            os.pwrite(disk.fileno(), bytes([os.pread(disk.fileno(), 1, at)[0] ^ 1]), at)
-            os.fsync(disk.fileno())
-    with pathlib.Path(site.node["dir"], "disk").open("rb") as disk, mmap.mmap(disk.fileno(), 0, prot=mmap.PROT_READ) as view:
-        at = view.find(block[:64])
-        assert at >= 0 and view.find(block[:64], at + 1) < 0
-    change(at + 100)
-    return lambda: change(at + 100)
+    disk = pathlib.Path(site.node["dir"], "disk")
+    (at,) = sparse.blocks(disk, block[:64])
+    sparse.flip(disk, [at + 100])
+    return lambda: sparse.flip(disk, [at + 100])
 
 
 def fails(*words):

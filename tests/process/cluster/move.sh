@@ -57,10 +57,10 @@ mv "$dir/extra" "$dir/moved"
 cli disk add "$dir/moved" >/dev/null || fail "disk add of a disk of another node"
 # As on shared storage, the old node still reaches it. A copy shows what that node alone writes.
 cp --sparse=always "$dir/moved" "$dir/extra"
-sum=$(cksum <"$dir/extra")
+sum=$(sum_of "$dir/extra")
 node_restart 1
 until_true 30 test ! -L "$(of 1 dir)/osd/4" || fail "the old node does not forget the disk"
-[ "$(cksum <"$dir/extra")" = "$sum" ] || fail "the old node wrote to a disk that has moved"
+[ "$(sum_of "$dir/extra")" = "$sum" ] || fail "the old node wrote to a disk that has moved"
 until_true 60 is_whole 0 || { cli status; fail "not whole after a disk went to another node"; }
 until_true 60 is_placed 0 || fail "not placed after a disk went to another node"
 [ "$(count 4)" -ge 24 ] || { cli osd list; fail "the disk that moved has $(count 4) of 64 groups"; }

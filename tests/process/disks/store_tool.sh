@@ -112,7 +112,7 @@ refused 2 'is in use' "$skerry" store check "$dir/d1"
 refused 2 'is in use' "$skerry" store format "$dir/d1" --osd 1 --force
 stop KILL
 
-sum=$(sha256sum <"$dir/d1")
+sum=$(sum_of "$dir/d1")
 code 0 "$skerry" store check "$dir/d1"
 says 'sound, as far as'
 "$skerry" -o json store dump "$dir/d1" --superblock | jq -es '.[0].log_blocks == 6000' >/dev/null || fail "--log-blocks"
@@ -136,7 +136,7 @@ says 'its records in the log'
 refused 3 'no object 1/987654321' "$skerry" store dump "$dir/d1" --object 1/987654321
 code 0 "$skerry" store dump "$dir/d1" --from 2 --count 2
 [ "$(grep -c '^block ' "$dir/said")" = 2 ] || fail "dump --count"
-[ "$sum" = "$(sha256sum <"$dir/d1")" ] || fail "looking at a disk changed it"
+[ "$sum" = "$(sum_of "$dir/d1")" ] || fail "looking at a disk changed it"
 
 # ---- Damage: data, log, superblock; each is named, undone, and gone ----
 
@@ -199,12 +199,9 @@ cmp "$dir/data" "$dir/whole" || fail "export from the tree"
 code 0 "$skerry" store dump "$dir/d1" --objects
 one=$(awk '/in the tree$/ { print $2; exit }' "$dir/said")
 
-python3 - "$dir/d1" <<'PY'
-import mmap, sys
-with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
-    for at in range(0, len(disk), 4096):
-        if disk[at:at + 8] == b"SKPG\1\0\0\0":
-            disk[at + 100] ^= 1
+python3 -B - "$dir/d1" <<'PY'
+import sparse, sys
+sparse.flip(sys.argv[1], [at + 100 for at in sparse.blocks(sys.argv[1], b"SKPG\1\0\0\0")])
 PY
 code 0 "$skerry" store check --quick "$dir/d1"
 code 1 "$skerry" -o json store check "$dir/d1"

@@ -71,17 +71,14 @@ pids+=($!)
 spoil() {
     local osd
     osd=$(cli meta dump | jq --arg pg "$(cli -o json pool show "$1" | jq .id).0" ".pg[] | select(.id == \$pg).holders[$2]")
-    python3 - "$dir"/demo/n*/osd/"$osd" "${@:3}" <<'PYTHON' || fail "osd.$osd does not have $3"
-import functools, mmap, operator, sys
+    python3 -B - "$dir"/demo/n*/osd/"$osd" "${@:3}" <<'PYTHON' || fail "osd.$osd does not have $3"
+import functools, operator, sparse, sys
 blocks = (int.from_bytes(f"{text} ".ljust(4096, "x").encode()) for text in sys.argv[2:])
 block = functools.reduce(operator.xor, blocks).to_bytes(4096)
 assert any(block)
-with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
-    places = [at for at in range(0, len(disk), 4096) if disk[at:at + 4096] == block]
-    for at in places:
-        disk[at + 100:at + 113] = bytes(map(operator.xor, block[100:113], bytes.fromhex("fbcd0fa092d7b03ca586282e01")))
-    disk.flush()
+places = [at + 100 for at in sparse.blocks(sys.argv[1], block)]
 assert places
+sparse.flip(sys.argv[1], places, bytes.fromhex("fbcd0fa092d7b03ca586282e01"))
 PYTHON
     echo "osd.$osd"
 }
