@@ -77,9 +77,9 @@ cli 2 pool show default | grep -q 'blocks with 2 down' || fail "pool show does n
 cli 3 meta dump | jq -e 'type == "object"' >/dev/null || fail "meta dump is no JSON object"
 
 nbd() { jq -r .nbd "$dir/n$1/ports"; }
-cli 1 image create a/b-1 32M >/dev/null
+cli 1 image create a/b-1 16M >/dev/null
 cli 2 -o json image show a/b-1 | jq -e '.name == "a/b-1"' >/dev/null || fail "a name with a slash"
-head -c 32M /dev/urandom >"$dir/data"
+head -c 16M /dev/urandom >"$dir/data"
 qemu-img convert -n -f raw -O raw "$dir/data" "nbd://$(nbd 1)/a/b-1"
 
 # One after the other: an orderly stop in time, a start with what it remembers, all whole again.

@@ -10,6 +10,9 @@ not be done again: a CREATE that must not find the name, a RENAME and a REMOVE w
 The gateways are on this host, or on $GATEWAY. SIGTERM ends it before its time. In the end another client reads all
 through the last gateway: what was acknowledged is there, what was removed is not, and there is nothing else. Prints one
 line of JSON.
+
+Each client pauses for $PAUSE_SECONDS between its steps. With $PAUSE_AFTER, it begins to do so once that file exists: a
+fault then meets calls in flight, and the time after it costs little.
 """
 import itertools
 import json
@@ -24,11 +27,17 @@ import time
 CLIENTS = 4
 ANSWER_S = 60
 HOST = os.environ.get("GATEWAY", "127.0.0.1")
-PAUSE_S = float(os.environ.get("PAUSE_SECONDS", 0))  # of each client, between its steps
+PAUSE_S = float(os.environ.get("PAUSE_SECONDS", 0))
+PAUSE_AFTER = os.environ.get("PAUSE_AFTER")
 MOUNT, NFS = 100005, 100003
 MNT, SETATTR, LOOKUP, READ, WRITE, CREATE, MKDIR, REMOVE, RENAME, READDIR = 1, 2, 3, 6, 7, 8, 9, 12, 14, 16
 MODE_ONLY = struct.pack(">6I", 1, 0o755, 0, 0, 0, 0) + struct.pack(">I", 0)  # sattr3
 GUARDED = struct.pack(">I", 1)
+
+
+def pause():
+    if PAUSE_AFTER is None or os.path.exists(PAUSE_AFTER):
+        time.sleep(PAUSE_S)
 
 
 def opaque(data):
@@ -209,7 +218,7 @@ class Worker(threading.Thread):
                 self.client.remove(folder, str(i))
             else:
                 self.kept[str(i)] = data
-            time.sleep(PAUSE_S)
+            pause()
 
     def check(self, reader):
         """Through another gateway."""

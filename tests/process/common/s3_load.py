@@ -9,6 +9,7 @@ Whatever was answered is there at once, for lists too: each client knows what it
 all of them: who reads it gets one that was put, as a whole.
 
 SIGTERM ends it before its time. In the end all is read once more, through each gateway. Prints one line of JSON.
+It is paced like nfs_load.py.
 """
 import hashlib
 import http.client
@@ -22,7 +23,7 @@ import threading
 import time
 
 import s3_sign
-from nfs_load import HOST, PAUSE_S, stop_early
+from nfs_load import HOST, pause, stop_early
 
 CLIENTS = 4
 KEYS = 12  # of each client
@@ -30,6 +31,7 @@ CALLS_MIN = 60  # of each client, even if a slow machine needs longer than SECON
 ANSWER_S = 60
 READ_S = float(os.environ.get("READ_TIMEOUT", ANSWER_S))  # then it is sent again
 PART = 5 << 20
+STEPS_PER_UPLOAD = int(os.environ.get("STEPS_PER_UPLOAD", 22))  # on average; uploads in parts move most of the bytes
 ACCESS, SECRET, BUCKET = sys.argv[1:4]
 SHARED = f"/{BUCKET}/shared"
 
@@ -114,8 +116,8 @@ class Worker(threading.Thread):
         steps = [self.put] * 6 + [self.read, self.list, self.share] * 3 + [self.copy, self.remove, self.remove_all] * 2
         try:
             while time.monotonic() < self.end or self.client.calls < CALLS_MIN:
-                self.random.choice(steps + [self.upload])()
-                time.sleep(PAUSE_S)
+                (self.random.choice(steps) if self.random.randrange(STEPS_PER_UPLOAD) else self.upload)()
+                pause()
         except Exception as error:  # told by main()
             self.error = error
 

@@ -75,8 +75,10 @@ cli image create busy 128M --pool narrow >/dev/null
 fio_start "$(of 0 nbd)/busy" 20
 warns() { cli -o json status | jq -e 'any(.checks[]; .code == "NO_PARITY" and (.message | endswith("pool narrow")))'; }
 for i in 3 4; do
+    cli image set busy --iops none >/dev/null # so that the kill meets a full queue
     sleep 2
     node_kill $i
+    until_true 60 cli image set busy --iops 400 || fail "the load is not limited"
     same now kept "without node $i"
     until_true 30 warns || fail "health does not say that 2+1 has no parity left"
     says_spare 0 0 || fail "status counts a dead node's shards as spare"
@@ -84,6 +86,7 @@ for i in 3 4; do
     until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
 done
 fio_stop
+cli image set busy --iops none >/dev/null
 fio_end 2
 
 # ---- Small writes that follow each other go together ----
@@ -120,14 +123,7 @@ spoiled=$(node_of "${holders[0]}") gone=$(node_of "${holders[1]}")
 node_kill "$gone"
 qemu-io -f raw -c "write -P 5 256k 4k" "$(of 0 nbd)/marked" >/dev/null # so that its shard is made again
 qemu-io -f raw -c "write -P 5 256k 4k" "$dir/marked" >/dev/null
-python3 - "$(of "$spoiled" dir)/disk" <<'PYTHON' || fail "the first block is not on the first shard"
-import mmap, sys
-with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
-    at = disk.find(b"block    0 xxx")
-    assert at > 0
-    disk[at + 100] = 0
-    disk.flush()
-PYTHON
+rot "$spoiled" "block    0 xxx"
 refused 1 "Input/output error" qemu-io -f raw -c "read 0 4k" "$(of 0 nbd)/marked"
 node_restart "$gone"
 until_true 180 is_whole 0 || { cli status; fail "a lost row keeps a shard out"; }
@@ -141,9 +137,9 @@ until_true 120 is_placed 0 || fail "shards do not come home"
 
 cli pool create changed --ec 2+1 --pgs 1 >/dev/null
 cli image create changed 1M --pool changed >/dev/null
-python3 "$(dirname "$0")/coded_rows.py" make "$dir/changed"
+python3 -B "$(dirname "$0")/coded_rows.py" make "$dir/changed"
 qemu-img convert -n -f raw -O raw "$dir/changed" "$(of 0 nbd)/changed"
-spoil() { python3 "$(dirname "$0")/coded_rows.py" spoil "$@" "$dir"/demo/n*/disk || fail "no such block: $*"; }
+spoil() { python3 -B "$(dirname "$0")/coded_rows.py" spoil "$@" "$dir"/demo/n*/disk || fail "no such block: $*"; }
 own=$(cli meta dump | jq '.pg[-1] | .primary as $p | .holders | index($p)') # the primary reads its own old data
 spoil 0 2
 for to in "$dir/changed" "$(of 0 nbd)/changed"; do qemu-io -f raw -c "write -P 6 $((own * 16))k 4k" "$to" >/dev/null; done

@@ -44,9 +44,11 @@ until_true 20 holder || fail "nobody has the address"
 # load SECONDS: clients of both kinds, at the address; returns when they are at work.
 are_connected() { [ "$(in_space c ss -Htn state established dst 10.77.0.50 | wc -l)" -ge 8 ]; }
 load() {
-    GATEWAY=10.77.0.50 spawn c python3 -B "$here/../common/nfs_load.py" home "$1" 2049 >"$dir/nfs.out" 2>&1
+    local -x GATEWAY=10.77.0.50 PAUSE_AFTER=$dir/struck
+    rm -f "$PAUSE_AFTER"
+    PAUSE_SECONDS=0.05 spawn c python3 -B "$here/../common/nfs_load.py" home "$1" 2049 >"$dir/nfs.out" 2>&1
     nfs=$pid
-    GATEWAY=10.77.0.50 READ_TIMEOUT=10 spawn c python3 -B "$here/../common/s3_load.py" "$(jq -r .id "$dir/key")" "$(jq -r .secret "$dir/key")" load "$1" \
+    PAUSE_SECONDS=0.2 READ_TIMEOUT=10 spawn c python3 -B "$here/../common/s3_load.py" "$(jq -r .id "$dir/key")" "$(jq -r .secret "$dir/key")" load "$1" \
         9000 >"$dir/s3.out" 2>&1
     s3=$pid
     until_true 30 are_connected || fail "the clients do not begin"
@@ -54,6 +56,7 @@ load() {
 }
 # has_moved FROM WHAT: it did, and clients have seen no error.
 has_moved() {
+    touch "$dir/struck"
     wait "$nfs" || { cat "$dir/nfs.out" >&2; fail "$2: NFS"; }
     wait "$s3" || { cat "$dir/s3.out" >&2; fail "$2: S3"; }
     jq -se 'all(.[]; .repeated_calls > 0)' "$dir/nfs.out" "$dir/s3.out" >/dev/null || fail "$2: clients have not noticed"

@@ -36,7 +36,7 @@ cli meta dump | jq -e 'all(.pg[]; .in_sync | length == 3 and (map(select(. == 1 
 
 images=(one two three four)
 for image in "${images[@]}"; do
-    "$skerry" --admin "$admin" image create "$image" 64M >/dev/null || fail "image create"
+    "$skerry" --admin "$admin" image create "$image" 16M >/dev/null || fail "image create"
 done
 gateways=(gateway gateway.{1..3}) before=()
 for loop in "${gateways[@]}"; do before+=("$(cpu_ms "$loop")"); done
@@ -44,7 +44,7 @@ first_osd=$(cpu_ms osd.1) second_osd=$(cpu_ms osd.4)
 
 fios=()
 for image in "${images[@]}"; do
-    fio --name="$image" --ioengine=nbd --uri="$nbd/$image" --rw=randwrite --bs=4k --iodepth=8 --size=64M --time_based \
+    fio --name="$image" --ioengine=nbd --uri="$nbd/$image" --rw=randwrite --bs=4k --iodepth=8 --size=16M --time_based \
         --runtime="$seconds" --verify=crc32c --verify_backlog=128 --verify_fatal=1 --verify_state_save=0 --do_verify=1 \
         --randrepeat=0 >"$dir/$image.out" 2>&1 &
     fios+=($!)
@@ -66,7 +66,7 @@ done
 are_alike "the OSDs" $(($(cpu_ms osd.1) - first_osd)) $(($(cpu_ms osd.4) - second_osd))
 
 # Four connections write to one image: if they came to two clients, the pen would end some.
-head -c 64M /dev/urandom >"$dir/data"
+head -c 16M /dev/urandom >"$dir/data"
 for image in one two; do
     timeout 60 nbdcopy --connections=4 "$dir/data" "$nbd/$image" || fail "nbdcopy to $image"
     timeout 60 nbdcopy --connections=4 "$nbd/$image" "$dir/back" || fail "nbdcopy from $image"
@@ -75,7 +75,7 @@ done
 # An image that was made anew may be another loop's. It is one image in `skerry top`.
 for _ in 1 2; do
     "$skerry" --admin "$admin" image delete one --now --yes >/dev/null
-    "$skerry" --admin "$admin" image create one 64M >/dev/null
+    "$skerry" --admin "$admin" image create one 16M >/dev/null
     timeout 60 nbdcopy "$dir/data" "$nbd/one" || fail "nbdcopy to an image that was made anew"
 done
 "$skerry" --admin "$admin" -o json top | jq -e '[.[] | select(.node == "n1").images[].name] | length > 0 and length == (unique | length)' >/dev/null ||

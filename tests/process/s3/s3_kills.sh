@@ -6,6 +6,7 @@
 . "$(dirname "$0")/../lib.sh"
 need jq python3
 
+export PAUSE_SECONDS=0.2 PAUSE_AFTER=$dir/killed
 demo_start --size 4G
 key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/demo.json")
 port() { of "$1" s3 | sed 's/.*://'; }
@@ -16,11 +17,13 @@ killed() {
     local victim=$1 other=$((($1 + 1) % 3)) pid rc=0 ports=() i
     shift
     for i in "$@"; do ports+=("$(port "$i")"); done
+    rm -f "$PAUSE_AFTER"
     python3 -B "$(dirname "$0")/../common/s3_load.py" "$key" "$secret" load 8 "${ports[@]}" >"$dir/load.out" 2>&1 &
     pid=$!
     pids+=("$pid")
     sleep 3
     node_kill "$victim"
+    touch "$PAUSE_AFTER"
     wait "$pid" || rc=$?
     [ $rc = 0 ] || { cat "$dir/load.out" >&2; fail "the load ended with $rc"; }
     jq -e '.longest_ms < 5000' "$dir/load.out" >/dev/null || fail "clients waited too long: $(cat "$dir/load.out")"

@@ -16,6 +16,7 @@ key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/
 port() { of "$1" s3 | sed 's/.*://'; }
 [ "$(metric skerry_s3_memory_max_bytes)" -le $((88 << 20)) ] || fail "a further loop adds more than its 8 MiB of replies"
 
+export STEPS_PER_UPLOAD=64 PAUSE_SECONDS=0.5 PAUSE_AFTER=$dir/stopped
 before=$(loop_seconds) loads=()
 for i in 1 2 3 4; do
     python3 -B "$here/../common/s3_load.py" "$key" "$secret" "bucket$i" 600 "$(port 0)" "$(port 1)" >"$dir/load$i.out" 2>&1 &
@@ -29,6 +30,7 @@ until_true 150 has_served || fail "the metrics show too few uploads"
 loops_shared_the_work "$before"
 
 stop_first_node
+touch "$PAUSE_AFTER"
 node_restart 0
 # Recovery yields to clients, so its end is awaited only after theirs.
 is_recovering() { cli -o json status | jq -e '.osds.up == .osds.total and .pgs.whole > 0'; }
