@@ -121,6 +121,9 @@ add_custom_target(commit BYPRODUCTS commit.c COMMENT "Looking up the git commit"
                           -P ${CMAKE_SOURCE_DIR}/deploy/commit.cmake)
 add_executable(skerry src/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(skerry PRIVATE skerry_cli)
+if("address" IN_LIST SKERRY_SANITIZE) # relocating the sanitizers' tables would take a quarter of a short command's time
+  target_link_options(skerry PRIVATE -no-pie)
+endif()
 
 # In the program, the folders that each request passes are optimised as one. Their objects hold plain code too, so that
 # hundreds of tests need not wait for that.
