@@ -6,7 +6,6 @@
 . "$(dirname "$0")/../lib.sh"
 need jq python3 nfs-ls nfs-cp nfs-cat
 load=$(dirname "$0")/../common/nfs_load.py
-export PAUSE_SECONDS=0.02 PAUSE_AFTER=$dir/killed
 
 demo_start --size 2G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
@@ -35,13 +34,11 @@ owner() { cli -o json volume show home | jq -r '.owner[1:] | tonumber - 1'; } # 
 killed() {
     local victim=$1 pid rc=0
     shift
-    rm -f "$PAUSE_AFTER"
     python3 "$load" home 10 "$@" >"$dir/load.out" 2>&1 &
     pid=$!
     pids+=("$pid")
     sleep 3
     node_kill "$victim"
-    touch "$PAUSE_AFTER"
     wait "$pid" || rc=$?
     [ $rc = 0 ] || { cat "$dir/load.out" >&2; fail "the load ended with $rc"; }
     node_restart "$victim"
