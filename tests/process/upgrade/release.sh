@@ -41,7 +41,8 @@ release_program() {
         release_files "$tree"
         mkdir "$tree/build"
         cp -a "$build/raft-0.15.0" "$tree/build" # from 0.5 on it would be fetched, and tests have no network
-        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG="-O0 -DNDEBUG -w -pipe" -DSKERRY_TESTS=OFF &&
+        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG="-O0 -DNDEBUG -w -pipe" \
+            -DSKERRY_TESTS=OFF -DCMAKE_C_COMPILER_LAUNCHER="$top/tests/process/upgrade/release_cc.sh" &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi
     exec 9>&-
