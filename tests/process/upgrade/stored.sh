@@ -16,11 +16,16 @@ log_devices=/proc/self/cwd/demo/logs
 # shellcheck source=tests/process/upgrade/stored_level5.sh
 . "$here/stored_level5.sh"
 
+python3 "$here/with_boto3.py" "$dir/boto3.sock" >"$dir/boto3.out" 2>&1 &
+pids+=($!)
+until_true 30 test -S "$dir/boto3.sock" || fail "with_boto3.py does not start"
+with_boto3() { python3 -S "$here/with_boto3.py" "$dir/boto3.sock" "$here/$1" "${@:2}"; } # SCRIPT ARGUMENT...
+
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
 files() { python3 "$here/stored_files.py" "$1" "${3:-home}" "$(of "$2" nfs.port)"; } # fill|fill-little|more|show NODE [VOLUME]
 buckets() { # fill|late|more|show NODE
-    python3 "$here/stored_buckets.py" "$1" "$(of "$2" s3)" "$(jq -r .s3_key "$dir/demo/demo.json")" \
+    with_boto3 stored_buckets.py "$1" "$(of "$2" s3)" "$(jq -r .s3_key "$dir/demo/demo.json")" \
         "$(jq -r .s3_secret "$dir/demo/demo.json")" "$(jq -r .id "$dir/demo/other.key")" "$(jq -r .secret "$dir/demo/other.key")"
 }
 io() { # NODE IMAGE COMMAND...
@@ -154,16 +159,20 @@ hashes() { # NODE: of the images and snapshots that standard input names
         if [[ $image = closed/* ]]; then transfer export "$image" -; else nbdcopy "$nbd/$image" -; fi | md5sum
     done
 }
-listed() { # NODE COMMAND FIELDS: in this order, which gojq would not keep
+listed() { # NODE COMMAND FIELDS
     # shellcheck disable=SC2086
-    "$skerry" --admin "$(of "$1" admin)" -o json $2 | command jq -c ".[] | select(.name // .user | startswith(\"load\") | not) | {$3}"
+    "$skerry" --admin "$(of "$1" admin)" -o json $2 | jq -c ".[] | select(.name // .user | startswith(\"load\") | not) | {$3}"
 }
 # same NODE WHEN: it shows what was noted in $dir/shown. Only headers may have been added.
 same() {
+    local file
     show "$1" >"$dir/now" || fail "cannot read all $2"
-    diff "$dir/shown" "$dir/now" | grep '^[<>]' | grep -v '^> header ' | cut -c 1-300 >"$dir/differs" || true
+    for file in shown now; do sort_keys <"$dir/$file" >"$dir/$file.sorted" || fail "cannot sort what is shown $2"; done
+    diff "$dir"/{shown,now}.sorted | grep '^[<>]' | grep -v '^> header ' | cut -c 1-300 >"$dir/differs" || true
     [ ! -s "$dir/differs" ] || { head -n 20 "$dir/differs" >&2; fail "not the same $2"; }
 }
+# Of the lines that are JSON objects: jq keeps their order, and gojq does not.
+sort_keys() { command jq -RrcS '. as $line | if startswith("{") then try fromjson catch $line else . end'; }
 note() {
     show 0 >"$dir/shown" & # in front of ||, it would go on after a failed command
     wait $! || fail "cannot read all"

@@ -2,7 +2,7 @@
 # What feature level 3 adds to the cluster of stored.sh, which sources this. Images named closed/... have attachments.
 
 host_nqn=nqn.2014-08.org.example:host
-tenant() { python3 "$here/stored_tenant.py" "$1" "$dir/demo" "$2"; } # fill|more|show NODE
+tenant() { with_boto3 stored_tenant.py "$1" "$dir/demo" "$2"; } # fill|more|show NODE
 transfer() { cli --dir "$(of 0 dir)" image "$@"; }
 
 fill_level3() {
@@ -111,7 +111,7 @@ show_level3() { # NODE
     cli -o json volume locks tenant | jq -c '.locks[] | [.inode, .type, .first_byte, .last_byte, .client, .nfs_version]' | LC_ALL=C sort
     cli -o json s3 master-key | jq -er .key | sha256sum
     for bucket in encrypted moved retained ruled versioned; do
-        cli -o json bucket show $bucket | command jq -cS '{name, volume, pool, location, acl, public_access_block, ownership, versioning,
+        cli -o json bucket show $bucket | jq -c '{name, volume, pool, location, acl, public_access_block, ownership, versioning,
             object_lock, encryption, quota_bytes, quota_objects, tags, policy, lifecycle, objects, used_bytes}'
     done
     files show "$1" orphan/sizes

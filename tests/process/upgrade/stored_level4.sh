@@ -5,7 +5,7 @@
 # Like $log_devices, these stay valid wherever the demo is unpacked.
 disk_keys=/proc/self/cwd/demo/keys repository=/proc/self/cwd/demo/backups
 
-access() { python3 "$here/stored_access.py" "$1" "$dir/demo" "$2"; } # fill|show NODE
+access() { with_boto3 stored_access.py "$1" "$dir/demo" "$2"; } # fill|show NODE
 on_node() { "$skerry" --dir "$(of "$1" dir)" "${@:2}"; }             # NODE COMMAND...
 on_standby() { "$skerry" --dir "$dir/demo/standby" --admin "$dir/standby.sock" "$@"; }
 
@@ -124,12 +124,12 @@ show_level4() { # NODE
     listed "$1" "pool list" 'name, tags'
     listed "$1" "host list" 'name, fingerprint, pool, prefix, read_only'
     listed "$1" "backup target list" 'name, url, bytes_per_second'
-    cli -o json backup list off | command jq -c '.[:2][] | {point, time, state}'
+    cli -o json backup list off | jq -c '.[:2][] | {point, time, state}'
     on_node "$1" -o json backup list off --point 2 | jq -c 'map([.name, .size_bytes]) | sort'
     "$skerry" backup extract $repository sealed/disk - --key "$dir/demo/backups.key" 2>/dev/null | md5sum
     cli recovery-key verify "$dir/demo/backups.key" >/dev/null
     listed "$1" "s3 key list" 'id, preset, expires'
-    cli -o json s3 key show imported | command jq -cS .policy
+    cli -o json s3 key show imported | jq -c .policy
     cli -o json export list tenant | jq -c 'map(.holders)'
     "$skerry" --dir "$dir/demo/client" image export sealed/disk@one - 2>/dev/null | md5sum
     access show "$1"

@@ -11,7 +11,7 @@ fill_level5() {
     cli export add attrs 127.0.0.1 --squash none --any-port
     nfs42 fill 1 || fail "store what NFSv4.2 brings"
     cli volume move attrs n3
-    python3 "$here/stored_sums.py" fill "$dir/demo" 0 || fail "store objects with checksums"
+    with_boto3 stored_sums.py fill "$dir/demo" 0 || fail "store objects with checksums"
     cli host set client --address 192.0.2.9
 } >/dev/null
 # One merge has ended by adoption, and another has not begun.
@@ -43,5 +43,5 @@ show_level5() { # NODE
     listed "$1" "host list" 'name, address' | grep '"client"'
     cli -o json backup browse off volume:tenant --point 1 | jq -c '.entries | map(.name) | sort'
     nfs42 show "$1"
-    python3 "$here/stored_sums.py" show "$dir/demo" "$1"
+    with_boto3 stored_sums.py show "$dir/demo" "$1"
 }
