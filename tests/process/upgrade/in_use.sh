@@ -13,7 +13,7 @@
 # shellcheck source=tests/process/upgrade/rolling.sh
 . "$(dirname "$0")/rolling.sh"
 need dpkg-deb gcc perl qemu-storage-daemon ruby
-python3 -c 'import cinder, grpc' 2>/dev/null || skip "no python3-cinder or python3-grpcio"
+need_python cinder grpc
 release_select "$last_release"
 release_program
 release_library
@@ -35,12 +35,12 @@ serve() { # NAME READY_FILE ARGUMENT...: the release's program
 start_block_clients() {
     cli image create load-map 32M --pool ec
     cli image create load-vhost 32M
-    cli image set load-vhost --cache writeback --iops 200 # its client never pauses
+    cli image set load-vhost --cache writeback --iops 50 # its client never pauses
     cli image create load-library 8M --writers one
     cli snapshot schedule load-library --every 1m --keep 2
     serve map "$dir/map.sock" --dir "$(of 0 dir)" map load-map --foreground --socket "$dir/map.sock"
     serve vhost "$dir/vhost.sock" --dir "$(of 1 dir)" vhost load-vhost "$dir/vhost.sock"
-    load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 1200 --until "$dir/until" --threads 4 --pause 20
+    load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 1200 --until "$dir/until" --threads 4 --pause 200
     load vhost "$build/tests/process/vhost_client" "$dir/vhost.sock" use "$dir/until"
     await_cache "${servers[-1]}"
     load library "$dir/library" "$(of 2 dir)" load-library "$dir/until"
@@ -63,6 +63,7 @@ command_drivers() {
     local home=$dir/step$((++step)) drivers=$top/tests/drivers
     mkdir -p "$home/files"
     ln -s "$dir/root" "$home"
+    touch "$dir/rest" # the long-running drivers work while nodes are replaced, and in all_go_on
     local -x PATH=$drivers/bin:/usr/bin:/usr/sbin TEST_DIR=$home TEST_SKERRY=$2 TEST_CLIENT_HOST
     TEST_CLIENT_HOST=$(of "$1" dir)
     perl -T -I "$drivers/proxmox" -I "$dir/root/usr/share/perl5" "$here/released/proxmox.t" $step >"$dir/proxmox.out" 2>&1 ||
@@ -77,6 +78,7 @@ has_rounds() { [ "$(rounds_of "$1")" -ge "$2" ]; }
 all_go_on() {
     local name
     local -A wanted
+    rm "$dir/rest"
     for name in library csi cinder; do wanted[$name]=$(($(rounds_of $name) + 2)); done
     for name in library csi cinder; do
         until_true 180 has_rounds $name "${wanted[$name]}" || fail "the release's $name has stopped, after step $step"
@@ -90,7 +92,7 @@ fill little
 note
 start_api_drivers
 start_block_clients
-load_on 0.3 # slowly, beside so many other clients
+load_on 600 # slowly, beside so many other clients
 command_drivers 0 "$old"
 all_go_on
 

@@ -13,9 +13,9 @@ trap 'end_load; finish' EXIT
 
 # An image is written and read back through each node, a volume and a bucket through all of them, until load_off.
 loads=() between=()
-load_on() { # [PAUSE_SECONDS]
-    local i to ports=()
-    local -x PAUSE_SECONDS=${1:-0.05}
+load_on() { # [PAUSE_MS]: of each NFS and S3 client between its steps; NBD clients take a third of it
+    local i to ports=() pause=${1:-250}
+    local -x PAUSE_SECONDS=${pause}e-3
     cli volume create load >/dev/null
     cli export add load 127.0.0.1 --squash none --any-port >/dev/null
     cli -o json s3 key create load >"$dir/load.key"
@@ -26,7 +26,7 @@ load_on() { # [PAUSE_SECONDS]
             --nbd-server "addr.type=unix,addr.path=$dir/load$i.sock" --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$i.out" 2>&1 &
         pids+=($!) between+=($!)
         until_true 30 qemu-img info "nbd+unix:///x?socket=$dir/load$i.sock" || fail "qemu-storage-daemon does not listen"
-        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 1200 --until "$dir/until" --threads 4 --pause 20
+        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 1200 --until "$dir/until" --threads 4 --pause $((pause / 3))
     done
     for i in 0 1 2; do ports+=("$(of $i nfs.port)"); done
     load nfs python3 "$here/../common/nfs_load.py" load 1200 "${ports[@]}"

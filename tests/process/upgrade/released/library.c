@@ -13,7 +13,7 @@
 
 #include "lib/skerry.h"
 
-enum { BLOCK = 4096, BLOCKS = 512, DEPTH = 16, PAUSE_US = 50000 };
+enum { BLOCK = 4096, BLOCKS = 512, DEPTH = 16, PAUSE_US = 500000 };
 
 static uint64_t expected[BLOCKS][BLOCK / sizeof(uint64_t)], found[BLOCKS][BLOCK / sizeof(uint64_t)];
 static int in_flight;

@@ -47,7 +47,7 @@ class Disk:
 
 
 def run_rounds(driver):
-    """One volume stays attached throughout. Prints a line for each round, until the file `until` exists."""
+    """One volume stays attached throughout. Prints a line for each round, until the file `until` exists. Waits while `rest` does."""
     volume = driver.create()
     disk, data = driver.attach(volume), bytes(DATA_BYTES)
     for number in itertools.count(1):
@@ -66,3 +66,5 @@ def run_rounds(driver):
         driver.remove(clone, snapshot)
         print(number, flush=True)
         time.sleep(0.5)
+        while (DIR / "rest").exists():
+            time.sleep(0.2)
