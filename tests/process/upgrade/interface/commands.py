@@ -173,7 +173,7 @@ def record_signals(program: Program) -> None:
     """A demo is interrupted before and after it is ready."""
     directory = program.directory / "short"
     process = program.start("demo", "--dir", str(directory), "--nodes", "1", "--size", "64M")
-    wait_until((directory / "n1.log").exists, "the demo does not begin")
+    wait_until((directory / "n1.log").exists, "the demo does not begin", pause=0.02)
     program.facts.add("command demo", f"exit {program.stop(process, signal.SIGINT)}: SIGINT before it is ready")
 
 

@@ -18,12 +18,12 @@ from interface.facts import Facts, error_fields
 PATIENCE = 60.0
 
 
-def wait_until(condition: Callable[[], object], what: str) -> None:
+def wait_until(condition: Callable[[], object], what: str, pause: float = 0.2) -> None:
     end = time.monotonic() + PATIENCE
     while not condition():
         if time.monotonic() > end:
             raise TimeoutError(what)
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 class UnixConnection(http.client.HTTPConnection):
