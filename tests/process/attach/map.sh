@@ -32,7 +32,7 @@ cp "$dir"/n1/{identity,ports,host-key,node-keys} "$dir/files/node"
 
 mkdir "$dir/fifo"
 mkfifo "$dir"/fifo/host.{in,out}
-spawn c "$here/../guest.sh" --seconds 500 --files "$dir/files" --host "$dir/fifo/host" "$here/map_guest.sh"
+spawn c "$here/../guest.sh" --seconds 500 --tsc --files "$dir/files" --host "$dir/fifo/host" "$here/map_guest.sh"
 guest=$pid
 exec 3<>"$dir/fifo/host.out" 4<>"$dir/fifo/host.in"
 

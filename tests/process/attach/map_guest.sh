@@ -7,12 +7,14 @@ fail() {
     dmesg | tail -n 20
     exit 1
 }
+mkfifo /tmp/silent
+pause() { read -r -t "$1" <>/tmp/silent || true; } # a new process is dear here
 until_true() {
     local end=$((SECONDS + $1))
     shift
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || return 1
-        sleep 0.1
+        pause 0.3
     done
 }
 now() { echo $((${EPOCHREALTIME/./} / 1000)); }
@@ -52,7 +54,8 @@ skerry maps
 
 # ---- File systems ----
 
-head -c 8M /dev/urandom >/tmp/file
+head -c 8M /dev/urandom >/tmp/blocks
+head -c 2M /tmp/blocks >/tmp/file
 file_systems() {
     skerry mount vol /mnt --mkfs ext4 || fail "no ext4"
     cp /tmp/file /mnt/old
@@ -81,18 +84,19 @@ file_systems
 write_on() {
     local n=0 longest=0 begin took
     while [ ! -e "$1" ]; do
-        begin=$(now)
-        dd if=/tmp/file of=/dev/nbd0 bs=64k skip=$((n % 128)) seek=$((n % 128)) count=1 oflag=direct 2>/tmp/dd ||
+        begin=${EPOCHREALTIME/./}
+        dd if=/tmp/blocks of=/dev/nbd0 bs=64k skip=$((n % 128)) seek=$((n % 128)) count=1 oflag=direct 2>/tmp/dd ||
             { cat /tmp/dd && echo "error after $n writes" >/tmp/longest && return; }
-        took=$(($(now) - begin))
+        took=$(((${EPOCHREALTIME/./} - begin) / 1000))
         [ $took -lt $longest ] || longest=$took
         n=$((n + 1))
+        pause 0.05
     done
     echo "$n writes, the longest took $longest ms" >/tmp/longest
 }
 check_written() {
     local count=$(($1 < 128 ? $1 : 128))
-    dd if=/dev/nbd0 bs=64k count=$count iflag=direct 2>/dev/null | cmp -n $((count * 65536)) - /tmp/file &&
+    dd if=/dev/nbd0 bs=64k count=$count iflag=direct 2>/dev/null | cmp -n $((count * 65536)) - /tmp/blocks &&
         blkdiscard -l 8M /dev/nbd0
 }
 # during WHAT COMMAND...

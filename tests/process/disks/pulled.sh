@@ -74,4 +74,4 @@ done
 [ $under_load -gt 0 ] || fail "each load had ended before the disk was pulled"
 echo "$under_load rounds under load"
 GUEST
-"$here/../guest.sh" --seconds 500 --files "$dir/files" "$dir/script" || fail "the guest ended with $?"
+"$here/../guest.sh" --seconds 500 --tsc --files "$dir/files" "$dir/script" || fail "the guest ended with $?"

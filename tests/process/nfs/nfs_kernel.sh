@@ -46,7 +46,7 @@ echo "$(of 0 nfs.port)" "$(of 1 nfs.port)" >"$dir/files/ports"
 mkdir "$dir/fifo"
 mkfifo "$dir"/fifo/host.{in,out}
 seconds=${SKERRY_SUITES:+7200}
-"$here/../guest.sh" --seconds "${seconds:-900}" --files "$dir/files" --host "$dir/fifo/host" "$here/nfs_guest/run.sh" &
+"$here/../guest.sh" --seconds "${seconds:-900}" --tsc --files "$dir/files" --host "$dir/fifo/host" "$here/nfs_guest/run.sh" &
 guest=$!
 pids+=("$guest")
 exec 3<>"$dir/fifo/host.out" 4<>"$dir/fifo/host.in"

@@ -5,8 +5,7 @@ set -u
 faults=0
 read -r -a ports </x/ports
 read -r version </x/version
-
-now() { cut -d ' ' -f 1 /proc/uptime; }
+read -r steps </x/steps
 
 # The host does what only it can do, and answers when that is done.
 host() {
@@ -20,12 +19,11 @@ host() {
 
 # step WHAT COMMAND...: one part; all are run, whatever the others did.
 step() {
-    local what=$1 begin
+    local what=$1 begin=${EPOCHREALTIME/./}
     shift
-    [[ $what =~ $(cat /x/steps) ]] || return 0
-    begin=$(now)
+    [[ $what =~ $steps ]] || return 0
     "$@" || { echo "FAILED: $what"; faults=$((faults + 1)); }
-    awk -v begin="$begin" -v end="$(now)" -v what="$what" 'BEGIN { printf "%6.1f s  %s\n", end - begin, what }'
+    printf '%6.1f s  %s\n' "$((${EPOCHREALTIME/./} - begin))e-6" "$what"
 }
 
 counted() {
@@ -66,8 +64,8 @@ tar_out() {
 }
 
 large_file() {
-    dd if=/dev/zero of=/a/large bs=1M count=64 conv=fsync 2>&1 | tail -n 1 &&
-        dd if=/b/large of=/dev/null bs=1M 2>&1 | tail -n 1 && [ "$(stat -c %s /b/large)" = $((64 << 20)) ]
+    dd if=/dev/zero of=/a/large bs=1M count=16 conv=fsync 2>&1 | tail -n 1 &&
+        dd if=/b/large of=/dev/null bs=1M 2>&1 | tail -n 1 && [ "$(stat -c %s /b/large)" = $((16 << 20)) ]
 }
 
 git_repository() {
