@@ -251,7 +251,8 @@ static void world_run(uint32_t ms)
     }
 }
 
-static void world_open(void)
+/* `memory` is for the buffers. */
+static void world_open_with(uint64_t memory)
 {
     struct world *w = memset(&world, 0, sizeof(world));
 
@@ -265,7 +266,7 @@ static void world_open(void)
     w->meta.feed_add = world_feed_add;
     const struct client_config client = {.loop = w->loop, .net = (struct net *)w, .meta = &w->meta};
     check(client_open(&client, &w->client) == 0);
-    gw_block_buffers_init(&w->buffers, w->loop, 1, 1);
+    gw_block_buffers_init(&w->buffers, w->loop, memory, 1);
     const struct nvme_server_config target = {.loop = w->loop,
                                               .client = w->client,
                                               .buffers = &w->buffers,
@@ -273,6 +274,11 @@ static void world_open(void)
                                               .version = "test",
                                               .listen = &w->portal};
     check(nvme_server_create(&target, &w->server) == 0);
+}
+
+static inline void world_open(void)
+{
+    world_open_with(1);
 }
 
 static struct host_queue *world_dial(void)

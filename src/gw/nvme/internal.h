@@ -26,6 +26,8 @@ enum {
     NVME_TX_SIZE = 8 << 10,
     NVME_IOV_MAX = 160,
     NVME_HOST_SLOTS = 4096,
+    NVME_READ_WINDOW = NVME_TRANSFER_MAX, /* so a lone command never waits */
+    NVME_READ_WINDOW_MS = 10,
     /* Timeouts count ticks instead of reading the clock, so a pause of this node is not held against hosts. */
     NVME_TICK_MS = 250,
 };
@@ -36,6 +38,8 @@ struct nvme_piece {
     struct nvme_request *request;
     struct list link;          /* in request.pieces, then in queue.sending */
     struct list finished_link; /* in queue.finished */
+    struct list window_link;   /* in queue.window */
+    uint64_t started_ns;
     uint8_t *buf;
     enum gw_buffer_size size;
     uint32_t offset; /* in the command's data */
@@ -116,6 +120,8 @@ struct nvme_queue {
 
     struct pool requests_pool;
     struct list requests, replies, finished, sending;
+    struct list window; /* the pieces of reads that began recently, oldest first */
+    uint32_t window_bytes;
     uint32_t ops_count;
     uint64_t admitted_end; /* of the last command, in the image */
     struct gw_share share;

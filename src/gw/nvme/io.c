@@ -28,6 +28,34 @@ static bool is_in_range(const struct nvme_controller *c, uint64_t first, uint64_
     return first <= c->blocks && count <= c->blocks - first;
 }
 
+/* ---- The window of reads (README.md) ---- */
+
+static void window_enter(struct nvme_queue *q, struct nvme_piece *p)
+{
+    p->started_ns = nvme_queue_now(q);
+    list_push(&q->window, &p->window_link);
+    q->window_bytes += p->len;
+}
+
+static void window_leave(struct nvme_queue *q, struct nvme_piece *p)
+{
+    if (!list_empty(&p->window_link))
+        q->window_bytes -= p->len;
+    list_remove(&p->window_link);
+}
+
+/* A queue that waits for the window is woken by its next result or send, or else by its tick. */
+static bool window_make_room(struct nvme_queue *q)
+{
+    while (q->window_bytes >= NVME_READ_WINDOW) {
+        struct nvme_piece *oldest = container_of(q->window.next, struct nvme_piece, window_link);
+        if (nvme_queue_now(q) - oldest->started_ns < NVME_READ_WINDOW_MS * NS_PER_MS)
+            return false;
+        window_leave(q, oldest);
+    }
+    return true;
+}
+
 /* ---- Pieces ---- */
 
 static void piece_on_done(struct client_op *op)
@@ -65,6 +93,7 @@ static struct nvme_piece *piece_cut(struct nvme_queue *q, struct nvme_request *r
     *p = (struct nvme_piece){.request = r, .buf = buf, .size = size, .offset = r->cut, .len = len};
     list_init(&p->link);
     list_init(&p->finished_link);
+    list_init(&p->window_link);
     list_push(&r->pieces, &p->link);
     r->cut += len;
     return p;
@@ -73,6 +102,7 @@ static struct nvme_piece *piece_cut(struct nvme_queue *q, struct nvme_request *r
 void nvme_piece_free(struct nvme_queue *q, struct nvme_piece *p)
 {
     list_remove(&p->link);
+    window_leave(q, p);
     gw_buffer_put(&q->share, p->size, p->buf);
     pool_put(&q->server->pieces_pool, p);
 }
@@ -238,12 +268,17 @@ enum nvme_fatal nvme_io_start_data(struct nvme_queue *q, const struct nvme_pdu *
 /* Read and Write Zeroes. */
 static bool io_submit_all(struct nvme_queue *q, struct nvme_request *r)
 {
+    const bool is_read = r->opcode == NVME_READ;
+
     while (r->cut < q->current_end && r->status == NVME_OK) {
+        if (is_read && !window_make_room(q))
+            return false;
         struct nvme_piece *p = piece_cut(q, r);
         if (p == NULL)
             return false;
-        piece_submit(p, r->opcode == NVME_READ ? CLIENT_READ : CLIENT_ZERO, r->offset + p->offset,
-                     p->len);
+        if (is_read)
+            window_enter(q, p);
+        piece_submit(p, is_read ? CLIENT_READ : CLIENT_ZERO, r->offset + p->offset, p->len);
     }
     r->cut = q->current_end;
     return true;

@@ -329,6 +329,7 @@ static uint32_t count_while(bool condition, uint32_t ms)
 void nvme_queue_tick(struct nvme_queue *q)
 {
     const bool awaits_buffer = gw_share_is_waiting(&q->share);
+    const bool awaits_window = q->current != NULL && q->current->opcode == NVME_READ;
     const bool awaits_pen =
         queue_is_for_io(q) && q->controller->session.lease == SESSION_LEASE_ASKED;
 
@@ -342,7 +343,7 @@ void nvme_queue_tick(struct nvme_queue *q)
         q->filling_ms > HOST_STALL_MS ||
         (!q->socket.is_receiving && loop_conn_is_over(q->socket.conn)))
         nvme_queue_close(q);
-    else if (awaits_buffer || queue_is_connecting(q))
+    else if (awaits_buffer || awaits_window || queue_is_connecting(q))
         nvme_queue_wake(q);
     if (q->id == 0 && q->controller != NULL)
         nvme_controller_tick(q->controller);
@@ -360,6 +361,7 @@ struct nvme_queue *nvme_queue_create(struct nvme_server *s, struct loop_conn *so
     list_init(&q->replies);
     list_init(&q->finished);
     list_init(&q->sending);
+    list_init(&q->window);
     pool_init(&q->requests_pool, NVME_DEPTH_MAX, sizeof(struct nvme_request), 64);
     loop_conn_peer(socket, &q->peer);
     gw_socket_init(&q->socket, s->loop, socket, &q->task, q->rx, sizeof(q->rx));

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "gw/nvme/internal.h"
 #include "meta/level.h"
 #include "tests/nvme_world.h"
 
@@ -18,6 +19,13 @@ static int setup(void **arg)
         put_u32(payload + i, (uint32_t)i);
     memset(world_disk, 0, sizeof(world_disk));
     world_open();
+    *arg = world_connect();
+    return 0;
+}
+
+static int setup_with_many_buffers(void **arg)
+{
+    world_open_with(128 << 20);
     *arg = world_connect();
     return 0;
 }
@@ -71,6 +79,37 @@ static void a_keep_alive_does_not_wait_for_buffers(void **arg)
     world.is_held = false;
     for (uint16_t cid = 0; cid < 200; cid++)
         assert_int_equal(world_await(io).status, NVME_OK);
+}
+
+/* Returns how many. Nothing answers them until the test says so. */
+static uint16_t read_two_windows(struct host_queue *io)
+{
+    const uint16_t count = 2 * NVME_READ_WINDOW / WORLD_SIZE;
+
+    world.is_held = true;
+    for (uint16_t cid = 0; cid < count; cid++)
+        host_put_io(io, NVME_READ, cid, WORLD_SIZE, NULL);
+    world_run(NVME_READ_WINDOW_MS / 2);
+    return count;
+}
+
+static void reads_beyond_the_window_wait_for_earlier_ones(void **arg)
+{
+    const uint16_t count = read_two_windows(*arg);
+
+    assert_int_equal(gw_buffers_bytes(&world.buffers), NVME_READ_WINDOW);
+    world.is_held = false;
+    for (uint16_t i = 0; i < count; i++)
+        assert_int_equal(world_await(*arg).status, NVME_OK);
+    read_two_windows(*arg);
+    assert_int_equal(gw_buffers_bytes(&world.buffers), NVME_READ_WINDOW);
+}
+
+static void reads_that_hang_leave_the_window(void **arg)
+{
+    read_two_windows(*arg);
+    world_run(NVME_READ_WINDOW_MS + NVME_TICK_MS);
+    assert_int_equal(gw_buffers_bytes(&world.buffers), 2 * NVME_READ_WINDOW);
 }
 
 static void a_host_that_leaves_keeps_only_the_buffers_of_what_was_sent(void **arg)
@@ -223,7 +262,8 @@ static void an_unprivileged_user_of_the_node_is_not_its_host(void **arg)
     assert_int_equal(connect_on_the_node(1000), NVME_CONNECT_INVALID_HOST);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name)       cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST_ROOMY(name) cmocka_unit_test_setup_teardown(name, setup_with_many_buffers, teardown)
 
 int main(void)
 {
@@ -231,6 +271,8 @@ int main(void)
         TEST(solicited_data_may_follow_writes_that_need_every_buffer),
         TEST(an_error_in_the_middle_fails_only_its_command),
         TEST(a_keep_alive_does_not_wait_for_buffers),
+        TEST_ROOMY(reads_beyond_the_window_wait_for_earlier_ones),
+        TEST_ROOMY(reads_that_hang_leave_the_window),
         TEST(a_host_that_leaves_keeps_only_the_buffers_of_what_was_sent),
         TEST(a_standby_serves_only_after_the_drain),
         TEST(a_path_without_keep_alives_is_replaced),
