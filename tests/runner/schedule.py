@@ -18,7 +18,7 @@ from .report import Report
 from .table import Build, Test
 
 CPUS = len(os.sched_getaffinity(0))
-WAITING_LANES = 2 * CPUS  # such a test uses about a third of a CPU
+WAITING_LANES = 5 * CPUS // 2  # such a test uses about a quarter of a CPU
 LOGS = Path("build/test-logs")
 IDLE_LIMIT_SECONDS = 7200
 # Otherwise a test may take a port that another test's node needs again after a restart.
