@@ -4,7 +4,7 @@
  *   run SEED                       one seed
  *   run --from A --count N         N seeds from A on
  *   run --regress FILE             the seeds in a file: one a line, then what is set for it
- *                                  (KNOB=VALUE ...), and a remark
+ *                                  (KNOB=VALUE ...), and a remark; with --count, those too
  *   run --mutants [--count N]      each rule of the protocol left out in turn, N seeds at most:
  *                                  exit 0 when every mutant was caught by the generator.
  *                                  With --mutant NAME only this one; with --table from several
@@ -260,19 +260,52 @@ static int campaign_report(const struct options *o, const struct totals *t, doub
     return ok ? 0 : 1;
 }
 
-/* `own`: of each seed; NULL: all have the same. */
-static int campaign(const struct options *o, const uint64_t *seeds, const struct run_options *own,
-                    uint32_t count)
+/* "4711 splits=1 what it found"; false: it has no seed. */
+static bool regress_parse(char *line, uint64_t *seed, struct run_options *own)
 {
-    struct job *jobs = calloc(count + 1, sizeof(*jobs));
+    char *rest, *word = strtok_r(line, " \t\n", &rest);
+
+    if (word == NULL || !str_to_u64(word, seed))
+        return false;
+    while ((word = strtok_r(NULL, " \t\n", &rest)) != NULL && strchr(word, '=') != NULL) {
+        if (!knobs_set(&own->knobs, word))
+            exit(2);
+    }
+    return true;
+}
+
+/* Adds a job for each seed of the regression file, and returns their number. */
+static uint32_t regress_read(const struct options *o, struct job jobs[REGRESS_MAX])
+{
+    FILE *f = fopen(o->regress, "r");
+    static struct run_options own[REGRESS_MAX];
+    uint32_t count = 0;
+    char line[512];
+
+    if (f == NULL) {
+        fprintf(stderr, "run: %s: %s\n", o->regress, strerror(errno));
+        exit(2);
+    }
+    while (count < REGRESS_MAX && fgets(line, sizeof(line), f) != NULL) {
+        own[count] = o->run;
+        own[count].is_recorded = true;
+        jobs[count] = (struct job){.options = &own[count], .count = 1, .twice = o->twice};
+        count += regress_parse(line, &jobs[count].from, &own[count]);
+    }
+    fclose(f);
+    return count;
+}
+
+static int campaign(const struct options *o)
+{
+    struct job *jobs = mem_zalloc((REGRESS_MAX + o->count) * sizeof(*jobs));
+    uint32_t count = o->regress != NULL ? regress_read(o, jobs) : 0;
     struct totals t = {.seeds = 0};
     double begin = seconds_now(), processor_begin = processor_seconds();
 
-    for (uint32_t i = 0; i < count; i++)
-        jobs[i] = (struct job){.options = own != NULL ? &own[i] : &o->run,
-                               .from = seeds[i],
-                               .count = 1,
-                               .twice = o->twice};
+    for (uint64_t i = 0; i < o->count; i++)
+        jobs[count++] =
+            (struct job){.options = &o->run, .from = o->from + i, .count = 1, .twice = o->twice};
     if (o->run.mutant != 0 && count > 0) { /* until it is caught */
         jobs[0].count = count;
         jobs[0].until_caught = true;
@@ -281,52 +314,6 @@ static int campaign(const struct options *o, const uint64_t *seeds, const struct
     jobs_run(jobs, count, o->jobs, campaign_on_result, &t);
     free(jobs);
     return campaign_report(o, &t, seconds_now() - begin, processor_seconds() - processor_begin);
-}
-
-static int campaign_range(const struct options *o)
-{
-    uint64_t *seeds = calloc(o->count + 1, sizeof(*seeds));
-
-    for (uint64_t i = 0; i < o->count; i++)
-        seeds[i] = o->from + i;
-    int result = campaign(o, seeds, NULL, (uint32_t)o->count);
-    free(seeds);
-    return result;
-}
-
-/* "4711 splits=1 what it found"; 0: it has no seed. */
-static uint32_t regress_take(char *line, uint64_t *seed, struct run_options *own)
-{
-    char *rest, *word = strtok_r(line, " \t\n", &rest);
-
-    if (word == NULL || !str_to_u64(word, seed))
-        return 0;
-    while ((word = strtok_r(NULL, " \t\n", &rest)) != NULL && strchr(word, '=') != NULL) {
-        if (!knobs_set(&own->knobs, word))
-            exit(2);
-    }
-    return 1;
-}
-
-static int campaign_file(const struct options *o)
-{
-    FILE *f = fopen(o->regress, "r");
-    static struct run_options own[REGRESS_MAX];
-    uint64_t seeds[REGRESS_MAX];
-    uint32_t count = 0;
-    char line[512];
-
-    if (f == NULL) {
-        fprintf(stderr, "run: %s: %s\n", o->regress, strerror(errno));
-        return 2;
-    }
-    while (count < COUNT_OF(seeds) && fgets(line, sizeof(line), f) != NULL) {
-        own[count] = o->run;
-        own[count].is_recorded = true;
-        count += regress_take(line, &seeds[count], &own[count]);
-    }
-    fclose(f);
-    return campaign(o, seeds, own, count);
 }
 
 /* ---- The command line ---- */
@@ -439,7 +426,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
         }
         i += taken;
     }
-    if (o->count == 0)
+    if (o->count == 0 && o->regress == NULL)
         o->count = o->mutants || o->run.mutant != 0 ? MUTANT_SEEDS : 1;
     return true;
 }
@@ -507,5 +494,5 @@ int main(int argc, char **argv)
     }
     if (o.mutants)
         return mutants_run(&o.run, o.from, o.count, o.jobs, o.table);
-    return o.regress != NULL ? campaign_file(&o) : campaign_range(&o);
+    return campaign(&o);
 }
