@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
@@ -24,7 +25,8 @@ enum {
     SNAPSHOT_MS = 4000, /* writes wait during a snapshot, and the cluster gives up after 5 s */
     SILENCE_MS = 8000,  /* longer than a failover takes */
     GIVE_UP_MS = 30000,
-    TICK_MS = 200, /* the longest delay until a signal is noticed */
+    TICK_MS = 200,     /* the longest delay until a signal is noticed */
+    REVISION_MS = 256, /* a map that takes longer is asked for with a look */
     PIPE_MS = 20,
     PROGRESS_MS = 500,
     LEAVE_MS = 2000,
@@ -35,6 +37,20 @@ struct image_session {
     struct client_session session;
     struct image_session *next;
 };
+
+/* The request of one step. An array of them is allocated and freed as a whole. */
+struct image_flight {
+    struct image_io *io;
+    struct image_step *step;   /* NULL: it is not awaited, or no longer */
+    struct image_flight *next; /* of an array's first: the next array in io->abandoned */
+    union {
+        struct meta_call call;
+        struct client_fence fence;
+        struct client_snapshot snapshot;
+    };
+};
+
+#define FENCE_REFUSAL "somebody else has changed the image meanwhile"
 
 int image_io_interrupted(struct problem *p)
 {
@@ -217,6 +233,11 @@ void image_io_close(struct image_io *io)
         io->sessions = s->next;
         free(s);
     }
+    while (io->abandoned != NULL) {
+        struct image_flight *flights = io->abandoned;
+        io->abandoned = flights->next;
+        free(flights);
+    }
     if (io->single != NULL)
         free(io->single->op.buf);
     free(io->single);
@@ -254,6 +275,18 @@ int image_io_look(struct image_io *io, struct problem *p)
         if (await_look(io, p) < 0)
             return -1;
     } while (!client_look_was_answered(&io->look));
+    return 0;
+}
+
+/* A new map wakes nobody, so this polls. A look also makes the client leave a node that lags. */
+int image_io_await_revision(struct image_io *io, uint64_t revision, struct problem *p)
+{
+    for (uint64_t ms = 1; client_map(io->way.net.client)->revision < revision; ms *= 2) {
+        if (ms >= REVISION_MS)
+            return image_io_look(io, p);
+        if (image_io_rest(io, ms, p) < 0)
+            return -1;
+    }
     return 0;
 }
 
@@ -422,7 +455,7 @@ static int run_fence(struct image_io *io, uint64_t image, uint32_t epoch, bool d
             return -1;
         wait_for_cluster(io);
     }
-    return command_problem(io->fence.result, "somebody else has changed the image meanwhile", p);
+    return command_problem(io->fence.result, FENCE_REFUSAL, p);
 }
 
 int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
@@ -458,6 +491,124 @@ int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)
 {
     wait_some(io, ms);
     return image_io_interrupted(p);
+}
+
+/* ---- One step for many images ---- */
+
+static void flight_end(struct image_flight *f, const struct meta_result *result)
+{
+    if (f->step == NULL)
+        return;
+    f->step->result = *result;
+    f->step = NULL;
+    f->io->steps_awaited--;
+    wake_on_reply(f->io);
+}
+
+static void flight_on_command(struct meta_call *call)
+{
+    flight_end(container_of(call, struct image_flight, call), &call->result);
+}
+
+static void flight_on_fence(struct client_fence *fence)
+{
+    struct meta_result result = {.code = fence->result, .id = fence->epoch_next};
+
+    if (result.code != 0)
+        str_copy(result.message, sizeof(result.message), FENCE_REFUSAL);
+    flight_end(container_of(fence, struct image_flight, fence), &result);
+}
+
+static void flight_on_snapshot(struct client_snapshot *s)
+{
+    struct meta_result result = {.code = s->result, .reason = s->reason};
+
+    str_copy(result.message, sizeof(result.message), s->message);
+    flight_end(container_of(s, struct image_flight, snapshot), &result);
+}
+
+static void flight_start(struct image_flight *f, struct image_io *io, struct image_step *s)
+{
+    struct meta_access *meta = meta_remote_access(io->way.net.remote);
+    const uint64_t ms = s->kind == IMAGE_STEP_SNAPSHOT ? SNAPSHOT_MS : COMMAND_MS;
+    const uint64_t deadline_ns = loop_now(io->loop) + ms * NS_PER_MS;
+
+    f->io = io;
+    f->step = s;
+    s->result = (struct meta_result){.code = -EINTR};
+    io->steps_awaited++;
+    if (s->kind == IMAGE_STEP_COMMAND) {
+        f->call = (struct meta_call){.loop = io->loop,
+                                     .command = s->command,
+                                     .deadline_ns = deadline_ns,
+                                     .done = flight_on_command};
+        meta->submit(meta, &f->call);
+    } else if (s->kind == IMAGE_STEP_SNAPSHOT) {
+        f->snapshot = (struct client_snapshot){.name = s->name,
+                                               .images = s->images,
+                                               .deadline_ns = deadline_ns,
+                                               .done = flight_on_snapshot};
+        client_snapshot_start(io->way.net.client, &f->snapshot);
+    } else {
+        f->fence = (struct client_fence){.image = s->image,
+                                         .epoch = s->epoch,
+                                         .drains = s->kind == IMAGE_STEP_DRAIN,
+                                         .deadline_ns = deadline_ns,
+                                         .done = flight_on_fence};
+        client_fence_start(io->way.net.client, &f->fence);
+    }
+}
+
+void image_io_together(struct image_io *io, struct image_step *steps, uint32_t count)
+{
+    struct image_flight *flights = mem_zalloc((count + 1) * sizeof(*flights));
+    bool must_end = false,
+         is_abandoned = false; /* only a fence points to nothing of the caller's */
+
+    check(io->steps_awaited == 0);
+    for (uint32_t i = 0; i < count; i++) {
+        must_end |= steps[i].kind == IMAGE_STEP_COMMAND || steps[i].kind == IMAGE_STEP_SNAPSHOT;
+        if (steps[i].kind != IMAGE_STEP_NONE)
+            flight_start(&flights[i], io, &steps[i]);
+    }
+    while (io->steps_awaited > 0 && (must_end || !interrupt_has_come()))
+        wait_for_cluster(io);
+    io->steps_awaited = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        is_abandoned |= flights[i].step != NULL;
+        flights[i].step = NULL;
+    }
+    if (!is_abandoned) {
+        free(flights);
+        return;
+    }
+    flights->next = io->abandoned;
+    io->abandoned = flights;
+}
+
+int image_io_together_shown(struct image_io *io, struct image_step *steps, uint32_t count,
+                            struct problem *p)
+{
+    uint64_t revision = 0;
+
+    image_io_together(io, steps, count);
+    for (const struct image_step *s = steps; s < steps + count; s++) {
+        if (s->kind == IMAGE_STEP_SNAPSHOT) /* it names no revision */
+            return image_io_look(io, p);
+        if (s->kind == IMAGE_STEP_COMMAND && s->result.code == 0 && s->result.revision > revision)
+            revision = s->result.revision;
+    }
+    return image_io_await_revision(io, revision, p);
+}
+
+int image_step_check(const struct image_step *s, struct problem *p)
+{
+    if (s->result.code == -EINTR && image_io_interrupted(p) < 0)
+        return -1;
+    if (command_problem(s->result.code, s->result.message, p) == 0)
+        return 0;
+    problem_reason(p, s->result.reason);
+    return -1;
 }
 
 /* ---- Operations ---- */

@@ -6,7 +6,7 @@
  * Unless its comment says otherwise, a function that takes a struct problem returns 0, or -1 with
  * the error in it.
  *
- *   image_io.c        the client, and rings of pieces
+ *   image_io.c        the client, steps for many images, and rings of pieces
  *   image_name.c      new images, which have a temporary name until they are complete
  *   image_read.c      reads an image's data and holes in order
  *   image_source.c    reads a live image as of one point in time
@@ -43,6 +43,8 @@ struct image_io {
     struct client_fence fence;       /* the request of the last image_io_fence() */
     struct client_snapshot snapshot; /* the request of the last image_io_snapshot() */
     struct image_piece *single;      /* an abandoned request of image_io_do(); or NULL */
+    uint32_t steps_awaited;          /* by image_io_together() */
+    struct image_flight *abandoned;  /* steps that it has stopped waiting for */
 
     /* The figures for the progress line and the final result. */
     const char *what; /* the progress line's verb, such as "exported" */
@@ -65,6 +67,9 @@ void image_io_close(struct image_io *io);
  * Waits while the cluster has no quorum. Fails on an interrupt, if this host was removed, or as
  * `gives_up` says. */
 int image_io_look(struct image_io *io, struct problem *p);
+/* Waits for a map that has this revision, such as a command's. Unlike a look, that normally adds
+ * nothing to Raft's log. It fails as image_io_look() does. */
+int image_io_await_revision(struct image_io *io, uint64_t revision, struct problem *p);
 /* Submits a command to the cluster state, and leaves its result in io->call.result. Ctrl-C does not
  * end the wait, because the command may be part of a cleanup. */
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p);
@@ -113,6 +118,39 @@ bool image_io_note_is_due(struct image_io *io);
 void image_io_progress(struct image_io *io, uint64_t done);
 /* Prints the final progress line. */
 void image_io_progress_end(struct image_io *io);
+
+/* ---- One step for many images ---- */
+
+enum { IMAGE_STEPS_MAX = 64 }; /* so many images make a batch of a job */
+
+enum image_step_kind {
+    IMAGE_STEP_NONE, /* nothing is sent, and the result stays as it is */
+    IMAGE_STEP_COMMAND,
+    IMAGE_STEP_FENCE,
+    IMAGE_STEP_DRAIN, /* as a fence, but `epoch` has ended already */
+    IMAGE_STEP_SNAPSHOT,
+};
+
+/* The arguments are those of image_io_command(), image_io_fence() and image_io_snapshot(). */
+struct image_step {
+    enum image_step_kind kind;
+    struct meta_command command;
+    uint64_t image;
+    uint32_t epoch;
+    const char *name, *images;
+    struct meta_result result; /* a fence's `id` is the epoch that follows */
+};
+
+/*
+ * Starts all steps at once, so that their commands share entries of Raft's log, and waits for all.
+ * They take effect in any order, and each has its own result. Ctrl-C ends only the wait for fences.
+ */
+void image_io_together(struct image_io *io, struct image_step *steps, uint32_t count);
+/* The same, and then waits for a map that shows those that have succeeded. */
+int image_io_together_shown(struct image_io *io, struct image_step *steps, uint32_t count,
+                            struct problem *p);
+/* Returns 0 if the step has succeeded. */
+int image_step_check(const struct image_step *s, struct problem *p);
 
 /* ---- Rings of pieces ---- */
 

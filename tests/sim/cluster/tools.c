@@ -123,6 +123,7 @@ void tool_loop_run(struct loop *l)
     t->io->call.result.code = -ETIMEDOUT;
     t->io->snapshot.done = NULL;
     t->io->snapshot.result = -ETIMEDOUT;
+    t->io->steps_awaited = 0;
 }
 
 void tool_loop_stop(struct loop *l)
