@@ -5,6 +5,10 @@
  *     get a run number --> for each group: snapshot, upload --> prove --> commit
  *                      --> prune --> drop old snapshots
  *
+ * The snapshots of the next groups are taken *ahead*, all at once, so that their commands share
+ * entries of Raft's log. Each group has its own attempt, which pauses and fails no other. A group
+ * whose snapshot was not taken or is gone again gets another in its turn.
+ *
  * Only the repository records which snapshots are the bases of the next incremental upload. So a
  * run starts from what is really stored, whatever an earlier worker process has left, and whether
  * or not that worker's commit succeeded.
@@ -25,6 +29,8 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
+#include "host/interrupt.h"
+#include "meta/state/state.h"
 
 enum {
     ATTEMPTS = 4, /* at a group: a failover or a shrink may be in the way for a moment */
@@ -41,7 +47,9 @@ struct making {
     struct selection selection;
     uint32_t failed, succeeded; /* groups */
     struct problem first_failure;
-    bool has_waited; /* in vain, for a pool that is down */
+    bool has_waited;   /* in vain, for a pool that is down */
+    bool is_wary;      /* a look ahead has failed, so that no more is done */
+    uint32_t foreseen; /* so many of the selected were passed to upload_foresee(), or skipped */
     struct holes_total holes;
 };
 
@@ -88,13 +96,22 @@ static void mark_bases(const struct worker *w, const struct backup_point *point,
 static int delete_snapshots(struct worker *w, const uint32_t *ids, uint32_t count,
                             struct problem *p)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        const struct meta_command delete = {.kind = META_SNAPSHOT_DELETE,
-                                            .snapshot_delete = {.snapshot = ids[i]}};
-        if (worker_command(w, delete, p) < 0 && w->io.call.result.code != -ENOENT)
-            return -1;
+    struct image_step *steps = mem_zalloc(IMAGE_STEPS_MAX * sizeof(*steps));
+    int result = 0;
+
+    for (uint32_t at = 0, size; at < count && result == 0; at += size) {
+        size = count - at < IMAGE_STEPS_MAX ? count - at : IMAGE_STEPS_MAX;
+        for (uint32_t i = 0; i < size; i++)
+            steps[i] =
+                (struct image_step){.kind = IMAGE_STEP_COMMAND,
+                                    .command = {.kind = META_SNAPSHOT_DELETE,
+                                                .snapshot_delete = {.snapshot = ids[at + i]}}};
+        result = worker_together(w, steps, size, p);
+        for (uint32_t i = 0; i < size && result == 0; i++)
+            result = steps[i].result.code != -ENOENT ? image_step_check(&steps[i], p) : 0;
     }
-    return 0;
+    free(steps);
+    return result;
 }
 
 /* Those of this target that neither an object nor a draft names. */
@@ -131,6 +148,21 @@ static uint32_t find_snapshots(const struct making *k, const char *name, uint64_
     return count;
 }
 
+/* Lists the members that still exist, one a line, in size * REF_MAX bytes. Returns the length. */
+static size_t list_members(const struct map *m, const struct selected *group, uint32_t size,
+                           char *refs)
+{
+    size_t len = 0;
+
+    refs[0] = '\0';
+    for (uint32_t i = 0; i < size; i++) {
+        if (selected_exists(m, group[i].ref))
+            len += (size_t)snprintf(refs + len, (size_t)size * REF_MAX - len, "%s%s",
+                                    len > 0 ? "\n" : "", group[i].ref);
+    }
+    return len;
+}
+
 /* Returns how many were taken, with the shards of buckets; or -1. What was deleted is left out. */
 static int take_snapshots(struct making *k, const struct selected *group, uint32_t size,
                           uint32_t ids[GROUP_MAX], struct problem *p)
@@ -145,12 +177,7 @@ static int take_snapshots(struct making *k, const struct selected *group, uint32
                            size, META_SNAPSHOT_IMAGES_MAX);
     map_backup_snapshot_name(w->job.target, k->number, name);
     for (uint32_t attempt = 1;; attempt++) {
-        size_t len = 0;
-        for (uint32_t i = 0; i < size; i++) {
-            if (selected_exists(worker_map(w), group[i].ref))
-                len += (size_t)snprintf(refs + len, sizeof(refs) - len, "%s%s", len > 0 ? "\n" : "",
-                                        group[i].ref);
-        }
+        const size_t len = list_members(worker_map(w), group, size, refs);
         const int result = len > 0 ? image_io_snapshot(&w->io, name, refs, p) : 0;
         if (image_io_look(&w->io, p) < 0)
             return -1;
@@ -164,9 +191,143 @@ static int take_snapshots(struct making *k, const struct selected *group, uint32
     }
 }
 
+/* ---- Ahead of a group's turn ---- */
+
+/* This run's snapshot of a member, if its number is above that one; or 0. */
+static uint32_t find_snapshot_of(const struct making *k, const struct selected *s, uint64_t above)
+{
+    const struct map *m = worker_map(k->w);
+    const struct map_image *image = described_image(m, s->ref);
+    char name[META_NAME_MAX];
+
+    map_backup_snapshot_name(k->w->job.target, k->number, name);
+    for (uint32_t i = m->snapshots_count; image != NULL && i > 0 && m->snapshots[i - 1].id > above;
+         i--) {
+        if (m->snapshots[i - 1].image == image->id && strcmp(m->snapshots[i - 1].name, name) == 0)
+            return m->snapshots[i - 1].id;
+    }
+    return 0;
+}
+
+/*
+ * The buckets wait for their turn, since their shards are described as they are then. So does a pool
+ * with a quota: at that limit it spares only a run's newest snapshots, as being read (volume/yield.c).
+ */
+static bool waits_for_turn(const struct making *k, const struct selected *s)
+{
+    const struct map *m = worker_map(k->w);
+    const struct map_image *image = map_image(m, s->image);
+
+    return k->is_wary || s->is_catalog || image == NULL || map_pool(m, image->pool)->quota != 0 ||
+           m->snapshots_count + IMAGE_STEPS_MAX > META_SNAPSHOTS_MAX;
+}
+
+static bool may_go_ahead(const struct making *k, const struct selected *group, uint32_t size)
+{
+    for (uint32_t i = 0; i < size; i++) {
+        if (group[i].was_tried || waits_for_turn(k, &group[i]))
+            return false;
+    }
+    return selection_is_served(worker_map(k->w), group, size);
+}
+
+/* Snapshots the groups from this place on, as far as they make a batch. */
+static int take_ahead(struct making *k, uint32_t place, struct problem *p)
+{
+    const struct map *m = worker_map(k->w);
+    const uint64_t above = m->image_last;
+    struct selected *first = &k->selection.items[place];
+    char name[META_NAME_MAX], refs[IMAGE_STEPS_MAX * REF_MAX];
+    uint32_t members = 0, count = 0;
+
+    if (!may_go_ahead(k, first, selection_group_size(&k->selection, place)))
+        return 0;
+    struct image_step *steps = mem_zalloc(IMAGE_STEPS_MAX * sizeof(*steps));
+    map_backup_snapshot_name(k->w->job.target, k->number, name);
+    for (uint32_t size; place + members < k->selection.count; members += size) {
+        char *list = refs + (size_t)members * REF_MAX;
+        size = selection_group_size(&k->selection, place + members);
+        if (members + size > IMAGE_STEPS_MAX || !may_go_ahead(k, first + members, size))
+            break;
+        if (list_members(m, first + members, size, list) > 0)
+            steps[count++] =
+                (struct image_step){.kind = IMAGE_STEP_SNAPSHOT, .name = name, .images = list};
+    }
+    const int result = worker_together(k->w, steps, count, p);
+    free(steps);
+    for (struct selected *s = first; s < first + members; s++) {
+        s->was_tried = true;
+        s->snapshot = find_snapshot_of(k, s, above);
+    }
+    k->foreseen = place;
+    return result;
+}
+
+/* Lets the indexes of the next images be downloaded meanwhile, unless they are known not to be needed. */
+static int foresee(struct making *k, uint32_t end, struct problem *p)
+{
+    char name[MAP_SUBJECT_MAX];
+
+    for (; k->foreseen < k->selection.count && k->foreseen < end; k->foreseen++) {
+        struct selected *s = &k->selection.items[k->foreseen];
+        const struct map *m = worker_map(k->w);
+        const struct map_snapshot *t = map_snapshot(m, s->snapshot);
+        if (waits_for_turn(k, s)) {
+            backup_writer_prefetch(k->run, s->name);
+            continue;
+        }
+        if (t == NULL || !selection_is_served(m, s, 1))
+            continue;
+        roster_name(&k->roster, map_image(m, t->image), name);
+        k->is_wary = upload_foresee(k->w, k->run, t, name, &s->unchanged_since, p) < 0;
+        if (k->is_wary && worker_must_stop(k->w, p))
+            return -1;
+    }
+    return 0;
+}
+
+/*
+ * Returns how many snapshots the group has got ahead; or -1. Those that only show now, from an attempt
+ * that timed out, are deleted: some of the group's may be gone already.
+ */
+static int use_taken(struct making *k, struct selected *group, uint32_t size,
+                     uint32_t ids[GROUP_MAX], uint32_t unchanged_since[GROUP_MAX],
+                     struct problem *p)
+{
+    uint32_t count = 0, late = 0;
+
+    for (struct selected *s = group; s < group + size && s->was_tried; s++) {
+        if (s->snapshot == 0)
+            continue;
+        unchanged_since[count] = s->unchanged_since;
+        ids[count++] = s->snapshot;
+        s->snapshot = 0;
+    }
+    for (uint32_t i = 0; count == 0 && i < size && group[i].was_tried; i++) {
+        ids[late] = find_snapshot_of(k, &group[i], 0);
+        late += ids[late] != 0;
+    }
+    return delete_snapshots(k->w, ids, late, p) < 0 ? -1 : (int)count;
+}
+
+/* The next run would drop them too, but they take space until then. */
+static void drop_unused(struct making *k)
+{
+    uint32_t *ids = mem_zalloc((k->selection.count + 1) * sizeof(*ids)), count = 0;
+    struct problem ignored;
+
+    for (uint32_t i = 0; i < k->selection.count; i++) {
+        ids[count] = k->selection.items[i].snapshot;
+        count += ids[count] != 0;
+    }
+    delete_snapshots(k->w, ids, count, &ignored);
+    free(ids);
+}
+
 /* ---- Groups ---- */
 
-static int back_up_snapshot(struct making *k, uint32_t id, json_t *names, struct problem *p)
+static int back_up_snapshot(struct making *k, uint32_t id, uint32_t unchanged_since, json_t *names,
+                            struct problem *p)
 {
     const struct map_snapshot *t = map_snapshot(worker_map(k->w), id);
     char name[MAP_SUBJECT_MAX];
@@ -175,11 +336,11 @@ static int back_up_snapshot(struct making *k, uint32_t id, json_t *names, struct
         return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
     roster_name(&k->roster, map_image(worker_map(k->w), t->image), name);
     json_object_set_new(names, name, json_true());
-    return upload_snapshot(k->w, k->run, t, name, p);
+    return upload_snapshot(k->w, k->run, t, name, unchanged_since, p);
 }
 
-static int back_up_snapshots(struct making *k, const uint32_t *ids, uint32_t count,
-                             struct problem *p)
+static int back_up_snapshots(struct making *k, const uint32_t *ids, const uint32_t *unchanged_since,
+                             uint32_t count, struct problem *p)
 {
     json_t *names = json_object(), *value;
     bool has_buckets = false;
@@ -187,7 +348,7 @@ static int back_up_snapshots(struct making *k, const uint32_t *ids, uint32_t cou
     int result = 0;
 
     for (uint32_t i = 0; i < count && result == 0; i++)
-        result = back_up_snapshot(k, ids[i], names, p);
+        result = back_up_snapshot(k, ids[i], unchanged_since[i], names, p);
     if (result < 0)
         json_object_clear(names);
     json_object_foreach(names, key, value)
@@ -206,16 +367,18 @@ static int back_up_snapshots(struct making *k, const uint32_t *ids, uint32_t cou
  * A member loses its snapshot if it is deleted, or if its pool is converted or runs out of space.
  * That must not fail the other members, so the group is then taken again.
  */
-static int back_up_group(struct making *k, const struct selected *group, uint32_t size,
-                         struct problem *p)
+static int back_up_group(struct making *k, struct selected *group, uint32_t size, struct problem *p)
 {
     uint32_t ids[GROUP_MAX] = {0};
 
     for (uint32_t attempt = 1;; attempt++) {
-        const int count = take_snapshots(k, group, size, ids, p);
+        uint32_t unchanged_since[GROUP_MAX] = {0};
+        int count = attempt == 1 ? use_taken(k, group, size, ids, unchanged_since, p) : 0;
+        if (count == 0)
+            count = take_snapshots(k, group, size, ids, p);
         if (count < 0)
             return -1;
-        if (back_up_snapshots(k, ids, (uint32_t)count, p) == 0)
+        if (back_up_snapshots(k, ids, unchanged_since, (uint32_t)count, p) == 0)
             return 0;
         if (!upload_has_lost_snapshot(k->w, ids, (uint32_t)count, p))
             return -1;
@@ -229,8 +392,7 @@ static int back_up_group(struct making *k, const struct selected *group, uint32_
 }
 
 /* A pool that is down may be failing over, so a run waits for such pools, but only once. */
-static int try_group(struct making *k, const struct selected *group, uint32_t size,
-                     struct problem *p)
+static int try_group(struct making *k, struct selected *group, uint32_t size, struct problem *p)
 {
     if (k->has_waited && !selection_is_served(worker_map(k->w), group, size))
         return problem_set(p, PROBLEM_FAILED, "pool_blocked",
@@ -252,11 +414,10 @@ static int back_up_groups(struct making *k, struct problem *p)
 {
     struct worker *w = k->w;
     uint64_t saved_ns = loop_now(w->io.loop);
-    uint32_t prefetched = 0;
 
     w->steps = k->selection.count;
     for (uint32_t place = 0, size; place < k->selection.count; place += size) {
-        const struct selected *group = &k->selection.items[place];
+        struct selected *group = &k->selection.items[place];
         size = selection_group_size(&k->selection, place);
         if (selection_defer(worker_map(w), &k->selection, place, size)) {
             size = 0;
@@ -264,9 +425,9 @@ static int back_up_groups(struct making *k, struct problem *p)
         }
         w->steps_done = place;
         w->step_part = 0;
-        for (; prefetched < k->selection.count && prefetched < place + BACKUP_PREFETCH_MAX;
-             prefetched++)
-            backup_writer_prefetch(k->run, k->selection.items[prefetched].name);
+        if (worker_tick(w, p) < 0 || take_ahead(k, place, p) < 0 ||
+            foresee(k, place + BACKUP_PREFETCH_MAX, p) < 0)
+            return -1;
         if (try_group(k, group, size, p) == 0)
             k->succeeded++;
         else if (ends_run(k, p))
@@ -461,7 +622,10 @@ static int make_point(struct making *k, struct problem *p)
         (w->job.kind == MAP_BACKUP_DEMOTE && freeze_selected(k, p) < 0))
         return -1;
     const int64_t time_ms = (int64_t)loop_wall_ms(w->io.loop);
-    if (back_up_groups(k, p) < 0)
+    const int result = back_up_groups(k, p);
+    if (!interrupt_has_come())
+        drop_unused(k);
+    if (result < 0)
         return -1;
     count_missing(k);
     if (k->failed > 0 && k->succeeded == 0) {

@@ -17,6 +17,11 @@ struct selected {
     uint64_t image;
     bool is_catalog;  /* of the buckets: it stands for its shards, too */
     bool is_deferred; /* by selection_defer() */
+
+    /* What the run has found out before the group's turn. */
+    bool was_tried;           /* to snapshot it */
+    uint32_t snapshot;        /* that was taken, and is not used yet; or 0 */
+    uint32_t unchanged_since; /* an older snapshot that equals that one; or 0 */
 };
 
 struct selection {

@@ -114,7 +114,7 @@ static int on_end(void *arg, struct problem *p)
 
 /* The description names the snapshot to read, and the one since which. */
 static int pass(struct worker *w, struct backup_run *run, struct backup_writer_config config,
-                uint64_t from_key, struct problem *p)
+                uint64_t from_key, uint32_t unchanged_since, struct problem *p)
 {
     struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop), .interval_ms = CHECKPOINT_MS_FIRST};
     struct chunk_source source = {.snapshot =
@@ -129,6 +129,9 @@ static int pass(struct worker *w, struct backup_run *run, struct backup_writer_c
     if (source.snapshot == 0)
         return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
     source.image = map_snapshot(worker_map(w), source.snapshot)->image;
+    /* The diff is known to be empty, so only the image's end is left to look at. */
+    if (source.since != 0 && source.since == unchanged_since)
+        source.from_key = (config.description.size - 1) / BACKUP_CHUNK;
     config.full_from = source.since != 0 ? BACKUP_KEY_END : from_key;
     config.on_draft |= source.since == 0;
     config.overlaps = true;
@@ -164,13 +167,13 @@ static int resume(struct worker *w, struct backup_run *run, const char *name, ui
     struct backup_writer_config config = {
         .name = name, .description = draft->description, .on_draft = true};
     json_incref(config.description.info);
-    const int result = pass(w, run, config, draft->next_key, p);
+    const int result = pass(w, run, config, draft->next_key, 0, p);
     json_decref(config.description.info);
     return result;
 }
 
 static int upload(struct worker *w, struct backup_run *run, struct backup_writer_config config,
-                  uint64_t image, struct problem *p)
+                  uint64_t image, uint32_t unchanged_since, struct problem *p)
 {
     if (resume(w, run, config.name, image, p) < 0)
         return -1;
@@ -183,7 +186,7 @@ static int upload(struct worker *w, struct backup_run *run, struct backup_writer
                        !holes_inherit(config.description.info, base->description.info)))
         since = 0;
     json_object_set_new(config.description.info, "since", name_snapshot(worker_map(w), since));
-    return pass(w, run, config, 0, p);
+    return pass(w, run, config, 0, unchanged_since, p);
 }
 
 bool upload_has_lost_snapshot(struct worker *w, const uint32_t *ids, uint32_t count,
@@ -200,8 +203,30 @@ bool upload_has_lost_snapshot(struct worker *w, const uint32_t *ids, uint32_t co
     return false;
 }
 
+int upload_foresee(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
+                   const char *name, uint32_t *unchanged_since, struct problem *p)
+{
+    const uint32_t base = base_of(w, backup_point_find(backup_run_point(run), name), t->image);
+    const bool ends_within_chunk = t->size % BACKUP_CHUNK != 0; /* every pass compares that one */
+    bool has_changed = true;
+    struct problem ignored;
+    int result = 0;
+
+    if (base != 0 && map_image(worker_map(w), t->image)->volume == 0 &&
+        client_moment_open(w->io.way.net.client, t->image, t->id, &w->from.handle) == 0) {
+        result = image_has_changed(&w->io, w->from.handle, base, &has_changed, p);
+        if (image_ring_abandon(&w->from, &ignored) == 0)
+            client_handle_close(w->from.handle);
+        w->from.handle = NULL;
+    }
+    *unchanged_since = result == 0 && !has_changed ? base : 0;
+    if (result == 0 && (has_changed || ends_within_chunk))
+        backup_writer_prefetch(run, name);
+    return result;
+}
+
 int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
-                    const char *name, struct problem *p)
+                    const char *name, uint32_t unchanged_since, struct problem *p)
 {
     const struct map *m = worker_map(w);
     const struct map_image *i = map_image(m, t->image);
@@ -213,12 +238,12 @@ int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_s
                               base_of(w, backup_point_find(backup_run_drafts(run), name), image)};
 
     json_object_set_new(config.description.info, "snapshot", name_snapshot(m, t->id));
-    int result = upload(w, run, config, image, p);
+    int result = upload(w, run, config, image, unchanged_since, p);
     /* A full pass repairs the object's index, and needs no base. */
     if (result < 0 &&
         (backup_error_is_loss(p) || upload_has_lost_snapshot(w, bases, COUNT_OF(bases), p))) {
         json_object_del(config.description.info, "since");
-        result = pass(w, run, config, 0, p);
+        result = pass(w, run, config, 0, 0, p);
     }
     json_decref(config.description.info);
     return result;

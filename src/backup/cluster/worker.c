@@ -50,7 +50,20 @@ int worker_command(struct worker *w, struct meta_command command, struct problem
 {
     if (submit(w, &command, p) < 0)
         return -1;
-    return worker_map(w)->revision >= w->io.call.result.revision ? 0 : image_io_look(&w->io, p);
+    return image_io_await_revision(&w->io, w->io.call.result.revision, p);
+}
+
+int worker_together(struct worker *w, struct image_step *steps, uint32_t count, struct problem *p)
+{
+    const int result = image_io_together_shown(&w->io, steps, count, p);
+
+    for (const struct image_step *s = steps; s < steps + count; s++) {
+        if (s->result.code == -ECANCELED) {
+            w->is_dismissed = true;
+            return image_step_check(s, p);
+        }
+    }
+    return result;
 }
 
 int worker_report(struct worker *w, struct problem *p)

@@ -58,6 +58,8 @@ static inline const struct map *worker_map(const struct worker *w)
 
 /* Carries it out, and waits for a map that shows it. The result's id is in w->io.call. */
 int worker_command(struct worker *w, struct meta_command command, struct problem *p);
+/* The same for the steps of many images (image_io_together()). A step's own failure is only in its result. */
+int worker_together(struct worker *w, struct image_step *steps, uint32_t count, struct problem *p);
 int worker_report(struct worker *w, struct problem *p);
 int worker_tick(struct worker *w, struct problem *p); /* reports now and then */
 /* Adds a sentence to the job's final message. */

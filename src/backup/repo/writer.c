@@ -439,7 +439,12 @@ int backup_writer_put(struct backup_writer *w, uint64_t key, const void *data, s
 
 int backup_writer_zero(struct backup_writer *w, uint64_t key, uint64_t end, struct problem *p)
 {
-    check(key <= end);
+    const struct index_page *root = &w->cursor.frames->page;
+
+    check(key <= end && key >= w->next_key);
+    /* The old index has nothing there, which its root shows without a download. */
+    if (root->count == 0 || root->entries[0].last < key)
+        return 0;
     if (skip_to(w, key, p) < 0 || pass(w, end, PASS_DROP, p) < 0)
         return -1;
     w->next_key = end;
