@@ -1,17 +1,36 @@
 /*
  * Downloads an object of a restore point into its *copy*: a hidden image, which becomes visible
  * only when it is complete (publish.c). meta/apply/apply_restore.c has the rules for copies.
+ *
+ * The items of a *batch* are aimed at the point together, fenced together, and then filled one after
+ * another. Those that are complete are reported together, whenever progress is saved.
  */
 
 #include "backup/cluster/plan.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
 
 enum { INDEX_MASK = (1 << BACKUP_FILE_SHIFT) - 1 };
 
+struct batch {
+    struct worker *w;
+    const struct fill_order *orders;
+    struct fill_losses *losses;
+    uint32_t count;
+    struct image_step claims[IMAGE_STEPS_MAX], reports[IMAGE_STEPS_MAX];
+    struct backup_early_read *early[IMAGE_STEPS_MAX];
+    uint64_t early_chunks;
+    /* So many orders have come that far. */
+    uint32_t prefetched, started, filled, reported;
+};
+
 struct filling {
     struct worker *w;
+    struct batch *batch;
     const struct plan_item *item;
     struct fill_losses *losses;
     struct backup_comparison *comparison;
@@ -45,16 +64,25 @@ static uint64_t len_of(const struct filling *f, uint64_t key, uint64_t count)
     return count <= left / BACKUP_CHUNK ? count * BACKUP_CHUNK : left;
 }
 
-static int report_copied(struct worker *w, const struct plan_item *item, uint64_t done,
-                         struct problem *p)
+static struct meta_command copied_command(const struct worker *w, const struct plan_item *item,
+                                          uint64_t done)
 {
-    if (image_ring_drain(&w->to, p) < 0)
-        return -1;
-    return worker_command(
-        w,
-        (struct meta_command){.kind = META_BACKUP_COPIED,
-                              .backup_copied = {WORKER_TURN(w), item->key, done, item->size}},
-        p);
+    return (struct meta_command){.kind = META_BACKUP_COPIED,
+                                 .backup_copied = {WORKER_TURN(w), item->key, done, item->size}};
+}
+
+static int report_filled(struct batch *b, struct problem *p)
+{
+    uint32_t count = 0;
+
+    for (; b->reported < b->filled; b->reported++)
+        b->reports[count++] = (struct image_step){
+            .kind = IMAGE_STEP_COMMAND,
+            .command = copied_command(b->w, b->orders[b->reported].item, MAP_BACKUP_COPY_DONE)};
+    int result = worker_together(b->w, b->reports, count, p);
+    for (uint32_t i = 0; i < count && result == 0; i++)
+        result = image_step_check(&b->reports[i], p);
+    return result;
 }
 
 static void flush(struct filling *f)
@@ -133,7 +161,8 @@ static int on_change(void *arg, const struct backup_change *c, struct problem *p
         w->step_part = (double)c->key * BACKUP_CHUNK / (double)f->size;
     if (image_io_note_is_due(&w->io)) {
         flush(f);
-        if (report_copied(w, f->item, c->key, p) < 0)
+        if (report_filled(f->batch, p) < 0 || image_ring_drain(&w->to, p) < 0 ||
+            worker_command(w, copied_command(w, f->item, c->key), p) < 0)
             return -1;
     }
     if (c->kind == BACKUP_LOST) {
@@ -175,60 +204,137 @@ static int compare(struct filling *f, uint32_t snapshot, uint64_t from,
     return result;
 }
 
-/* ---- One copy ---- */
+/* ---- Claiming copies ---- */
 
-int fill_aim(struct worker *w, const struct plan_item *item, uint32_t point, uint64_t *image,
-             struct problem *p)
+static struct image_step aim_step(const struct worker *w, const struct plan_item *item,
+                                  uint32_t point)
 {
-    const struct meta_command aim = {.kind = META_BACKUP_AIM,
-                                     .backup_aim = {WORKER_TURN(w), item->key, point, item->pool,
-                                                    item->volume_kind != 0,
-                                                    point != 0 ? item->size : 0}};
+    return (struct image_step){
+        .kind = IMAGE_STEP_COMMAND,
+        .command = {.kind = META_BACKUP_AIM,
+                    .backup_aim = {WORKER_TURN(w), item->key, point, item->pool,
+                                   item->volume_kind != 0, point != 0 ? item->size : 0}}};
+}
 
-    if (worker_command(w, aim, p) < 0)
+/* Takes the steps of aim_step(), and fences their copies. Each step then has its copy, and our epoch of it. */
+static int claim(struct worker *w, struct image_step *steps, uint32_t count, struct problem *p)
+{
+    if (worker_together(w, steps, count, p) < 0)
         return -1;
-    const uint64_t ticket = w->io.call.result.id;
-    *image = ticket >> 32;
-    if (ticket == 0 || image_io_fence(&w->io, *image, (uint32_t)ticket, p) < 0)
-        return ticket == 0 ? 0 : -1;
-    if (point == 0)
-        return 0;
+    for (struct image_step *s = steps; s < steps + count; s++) {
+        const uint64_t ticket = s->result.code == 0 ? s->result.id : 0;
+        s->kind = ticket != 0 ? IMAGE_STEP_FENCE : IMAGE_STEP_NONE;
+        s->image = ticket >> 32;
+        s->epoch = (uint32_t)ticket;
+    }
+    return worker_together(w, steps, count, p);
+}
+
+static int open_copy(struct worker *w, const struct image_step *claimed, struct problem *p)
+{
+    if (image_step_check(claimed, p) < 0)
+        return -1;
     /* A handle of a later worker's epoch must not be used. */
-    if (client_moment_open(w->io.way.net.client, *image, 0, &w->to.handle) != 0 ||
-        client_handle_epoch(w->to.handle) != w->io.fence.epoch_next)
+    if (client_moment_open(w->io.way.net.client, claimed->image, 0, &w->to.handle) != 0 ||
+        client_handle_epoch(w->to.handle) != claimed->result.id)
         return problem_set(p, PROBLEM_FAILED, "changed", "the restored data was changed meanwhile");
     return 0;
 }
 
-int fill_done(struct worker *w, const struct plan_item *item, struct problem *p)
+static int close_copy(struct worker *w, struct problem *p)
 {
-    if (report_copied(w, item, MAP_BACKUP_COPY_DONE, p) < 0)
+    if (image_ring_drain(&w->to, p) < 0)
         return -1;
     client_handle_close(w->to.handle);
     w->to.handle = NULL;
     return 0;
 }
 
-int fill_item(struct worker *w, const struct plan_item *item, const struct backup_index *base,
-              struct fill_losses *losses, struct problem *p)
+int fill_aim(struct worker *w, const struct plan_item *item, uint32_t point, struct problem *p)
 {
-    struct filling f = {.w = w, .item = item, .losses = losses};
-    const struct backup_sink sink = {on_change, &f, .salvages = losses != NULL};
+    struct image_step step = aim_step(w, item, point);
+
+    if (claim(w, &step, 1, p) < 0)
+        return -1;
+    return point != 0 ? open_copy(w, &step, p) : image_step_check(&step, p);
+}
+
+int fill_done(struct worker *w, const struct plan_item *item, struct problem *p)
+{
+    return close_copy(w, p) < 0
+               ? -1
+               : worker_command(w, copied_command(w, item, MAP_BACKUP_COPY_DONE), p);
+}
+
+/* ---- Batches ---- */
+
+/* The key from which an order's copy is still to be filled. Losses are counted anew. */
+static uint64_t resume_key(const struct batch *b, uint32_t place)
+{
+    const struct map_note *note = map_note(worker_map(b->w), b->claims[place].image);
+
+    return note != NULL && b->losses == NULL ? note->copy_done : 0;
+}
+
+static bool needs_every_chunk(const struct batch *b, uint32_t place)
+{
+    return b->claims[place].result.code == 0 && resume_key(b, place) == 0 &&
+           fill_base(worker_map(b->w), b->claims[place].image) == 0;
+}
+
+/*
+ * Starts early reads for the next small items, and before that the downloads of their indexes. It does not pass
+ * an item that is read in its turn, since that read may need all of a reader's memory.
+ */
+static int read_ahead(struct batch *b, struct problem *p)
+{
+    for (; b->started < b->count && b->started < b->filled + BACKUP_PREFETCH_MAX; b->started++) {
+        const struct backup_index *index = &b->orders[b->started].item->index;
+        const uint64_t chunks = backup_index_chunks(index);
+        for (; b->prefetched < b->count && b->prefetched < b->started + BACKUP_PREFETCH_MAX;
+             b->prefetched++) {
+            if (resume_key(b, b->prefetched) != MAP_BACKUP_COPY_DONE)
+                backup_index_prefetch(b->w->repo, &b->orders[b->prefetched].item->index);
+        }
+        if (chunks > BACKUP_EARLY_CHUNKS_MAX || !needs_every_chunk(b, b->started)) {
+            b->started += b->started == b->filled;
+            return 0;
+        }
+        if (b->early_chunks + chunks > BACKUP_EARLY_CHUNKS_TOTAL)
+            return 0;
+        if (backup_early_read_start(b->w->repo, index, &b->early[b->started], p) == 0)
+            b->early_chunks += chunks;
+        else if (!backup_error_is_loss(p)) /* a loss is met again in the item's turn */
+            return -1;
+    }
+    return 0;
+}
+
+static int fill_next(struct batch *b, struct problem *p)
+{
+    struct worker *w = b->w;
+    const uint32_t place = b->filled;
+    const struct plan_item *item = b->orders[place].item;
+    const struct backup_index *base = b->orders[place].base;
+    struct filling f = {
+        .w = w, .batch = b, .item = item, .losses = b->losses, .image = b->claims[place].image};
+    const struct backup_sink sink = {on_change, &f, .salvages = b->losses != NULL};
     int result = 0;
 
-    if (fill_aim(w, item, w->job.aim, &f.image, p) < 0)
+    if (read_ahead(b, p) < 0 || open_copy(w, &b->claims[place], p) < 0)
         return -1;
     const struct map_note *note = map_note(worker_map(w), f.image);
     const uint32_t snapshot = fill_base(worker_map(w), f.image);
-    const uint64_t from =
-        note != NULL && losses == NULL ? note->copy_done : 0; /* losses are counted anew */
+    const uint64_t from = resume_key(b, place);
     const bool knows_base =
         snapshot == 0 || (base != NULL && note != NULL && note->copy_since == 0);
     f.size = client_handle_size(w->to.handle);
     f.is_empty = snapshot == 0;
     if (from == MAP_BACKUP_COPY_DONE)
-        return fill_done(w, item, p);
-    if (knows_base)
+        return close_copy(w, p);
+    if (b->early[place] != NULL && f.is_empty && from == 0)
+        result = backup_early_read_deliver(b->early[place], &sink, p);
+    else if (knows_base)
         result = backup_read(w->repo, &item->index, f.is_empty ? NULL : base, from, BACKUP_KEY_END,
                              &sink, p);
     flush(&f);
@@ -236,7 +342,61 @@ int fill_item(struct worker *w, const struct plan_item *item, const struct backu
         (result < 0 && !f.is_empty && backup_error_is_loss(p))) /* the base was pruned */
         result = compare(&f, snapshot, from, &sink, p);
     flush(&f);
-    return result < 0 ? -1 : fill_done(w, item, p);
+    return result < 0 ? -1 : close_copy(w, p);
+}
+
+static void end_early_read(struct batch *b, uint32_t place)
+{
+    if (b->early[place] != NULL)
+        b->early_chunks -= backup_index_chunks(&b->orders[place].item->index);
+    backup_early_read_close(b->early[place]);
+    b->early[place] = NULL;
+}
+
+static int fill_batch(struct batch *b, uint32_t *object, struct problem *p)
+{
+    struct worker *w = b->w;
+    struct problem ignored;
+
+    for (uint32_t i = 0; i < b->count; i++)
+        b->claims[i] = aim_step(w, b->orders[i].item, w->job.aim);
+    if (claim(w, b->claims, b->count, p) < 0)
+        return -1;
+    for (; b->filled < b->count; b->filled++, w->steps_done++) {
+        const uint64_t lost_before = b->losses != NULL ? b->losses->ranges : 0;
+        const int result = fill_next(b, p);
+        *object = b->orders[b->filled].item->number;
+        if (b->losses != NULL && b->losses->ranges > lost_before)
+            worker_record_damage(w, w->job.aim, *object);
+        if (result < 0 && !worker_must_stop(w, p))
+            report_filled(b, &ignored); /* or the next worker fills them again */
+        if (result < 0)
+            return -1;
+        end_early_read(b, b->filled);
+    }
+    return report_filled(b, p);
+}
+
+int fill_items(struct worker *w, const struct fill_order *orders, uint32_t count,
+               struct fill_losses *losses, uint32_t *object, struct problem *p)
+{
+    int result = 0;
+
+    *object = 0;
+    w->steps = count;
+    w->steps_done = 0;
+    for (uint32_t at = 0; at < count && result == 0; at += IMAGE_STEPS_MAX) {
+        struct batch *b = mem_zalloc(sizeof(*b));
+        b->w = w;
+        b->orders = orders + at;
+        b->losses = losses;
+        b->count = count - at < IMAGE_STEPS_MAX ? count - at : IMAGE_STEPS_MAX;
+        result = fill_batch(b, object, p);
+        for (uint32_t i = b->count; i-- > 0;) /* first those whose requests are still queued */
+            end_early_read(b, i);
+        free(b);
+    }
+    return result;
 }
 
 int fill_settle(struct worker *w, const struct plan *plan, struct problem *p)

@@ -81,15 +81,19 @@ struct fill_losses {
     char first[200];
 };
 
-/* Prepares a copy for w->job.aim, or with `point` 0 takes it back. Returns its id in *image. */
-int fill_aim(struct worker *w, const struct plan_item *item, uint32_t point, uint64_t *image,
-             struct problem *p);
+struct fill_order {
+    const struct plan_item *item;
+    const struct backup_index *base; /* what its copy's last complete point had; NULL: not known */
+};
+
+/* Prepares a copy for w->job.aim, and opens it as w->to.handle. With `point` 0, it takes the copy back. */
+int fill_aim(struct worker *w, const struct plan_item *item, uint32_t point, struct problem *p);
 uint32_t fill_base(const struct map *m, uint64_t copy); /* the snapshot of its last point; or 0 */
 int fill_done(struct worker *w, const struct plan_item *item, struct problem *p);
-/* Brings the item's copy to w->job.aim. base: what its last complete point had, if that is known.
- * losses: NULL, unless it is to salvage. */
-int fill_item(struct worker *w, const struct plan_item *item, const struct backup_index *base,
-              struct fill_losses *losses, struct problem *p);
+/* Brings the items' copies to w->job.aim. losses: NULL, unless it is to salvage. If it fails with a loss in
+ * the repository, *object is the number of the item that has met it. */
+int fill_items(struct worker *w, const struct fill_order *orders, uint32_t count,
+               struct fill_losses *losses, uint32_t *object, struct problem *p);
 int fill_settle(struct worker *w, const struct plan *plan, struct problem *p);
 
 /* ---- publish.c ---- */

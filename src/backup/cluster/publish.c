@@ -11,6 +11,7 @@
 
 #include <gnutls/gnutls.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "admin/api/backup/backup.h"
 #include "admin/api/access/user.h"
@@ -19,6 +20,7 @@
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"
 #include "backup/cluster/s3_users.h"
+#include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
@@ -118,20 +120,37 @@ static uint32_t take_properties(const struct rights *r, const struct plan_item *
     return count;
 }
 
-/* One image or volume, or all volumes of buckets. */
-static int publish(const struct rights *r, const struct plan_item *items, uint32_t count,
-                   struct problem *p)
+/* What the command that publishes an item points to. */
+struct publication {
+    const struct plan_item *item;
+    struct meta_backup_part parts[MAP_BUCKET_VOLUMES_MAX];
+    struct meta_property properties[META_PROPERTIES_MAX];
+    char master_key[SEAL_LONG_TEXT];
+};
+
+/* The items that are published together. */
+struct publications {
+    struct publication at[IMAGE_STEPS_MAX];
+    struct image_step steps[IMAGE_STEPS_MAX];
+    uint32_t count;
+    struct problem clash; /* the last name that was taken */
+};
+
+/* Adds one image or volume, or all volumes of buckets, and installs their protections. */
+static int prepare(const struct rights *r, struct publications *all, const struct plan_item *items,
+                   uint32_t count, struct problem *p)
 {
     struct worker *w = r->w;
     const struct plan *plan = r->plan;
     const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, items->key);
     const bool is_buckets = items->volume_kind == MAP_VOLUME_BUCKETS;
-    struct meta_backup_part parts[MAP_BUCKET_VOLUMES_MAX];
-    struct meta_property properties[META_PROPERTIES_MAX];
-    char master_key[SEAL_LONG_TEXT] = "";
+    struct publication *x = &all->at[all->count];
+    struct meta_backup_part *parts = x->parts;
 
+    x->item = items;
+    x->master_key[0] = '\0';
     if ((items->volume_kind == 0 && install_rules(r, items, copy->id, p) < 0) ||
-        (is_buckets && master_keys_install(w, plan->config, master_key, p) < 0))
+        (is_buckets && master_keys_install(w, plan->config, x->master_key, p) < 0))
         return -1;
     for (uint32_t i = 0; i < count; i++) {
         const json_t *info = items[i].volume_kind != 0 ? items[i].info : NULL;
@@ -146,10 +165,11 @@ static int publish(const struct rights *r, const struct plan_item *items, uint32
     const struct meta_command command = {
         .kind = META_BACKUP_PUBLISH,
         .backup_publish = {WORKER_TURN(w), items->volume_kind, parts, count, plan_flags(items),
-                           body_flag(items->info, "4k_blocks"), properties,
-                           take_properties(r, items, properties), master_key,
+                           body_flag(items->info, "4k_blocks"), x->properties,
+                           take_properties(r, items, x->properties), x->master_key,
                            is_buckets ? body_number(plan->config, "s3_retained_until_ms", 0) : 0}};
-    return worker_command(w, command, p);
+    all->steps[all->count++] = (struct image_step){.kind = IMAGE_STEP_COMMAND, .command = command};
+    return 0;
 }
 
 /* ---- Configuration ---- */
@@ -417,12 +437,55 @@ bool plan_is_being_published(const struct worker *w)
     return w->job.published[0] != '\0' || w->job.has_waited;
 }
 
-static int publish_all(const struct rights *r, struct problem *p)
+/* Publishes what was prepared. A name that is taken is no failure yet. */
+static int publish(const struct rights *r, struct publications *all, struct problem *p)
+{
+    const uint32_t count = all->count;
+
+    all->count = 0;
+    if (worker_together(r->w, all->steps, count, p) < 0)
+        return -1;
+    for (uint32_t i = 0; i < count; i++) {
+        if (image_step_check(&all->steps[i], p) < 0) {
+            if (p->kind != PROBLEM_EXISTS)
+                return -1;
+            problem_set(&all->clash, PROBLEM_EXISTS, MAP_BACKUP_CLASH_CODE, "%s", p->message);
+        } else if (give_access(r, all->at[i].item, p) < 0) {
+            return -1;
+        }
+    }
+    return 0;
+}
+
+/* A volume goes alone: the job remembers only the last item, whose exports or keys may still be missing. */
+static int publish_items(const struct rights *r, struct publications *all, struct problem *p)
+{
+    const struct plan *plan = r->plan;
+
+    for (uint32_t i = 0, count; i < plan->count; i += count) {
+        const struct plan_item *item = &plan->items[i];
+        const bool is_alone = item->volume_kind != 0;
+        count = i < plan->buckets_count ? plan->buckets_count : 1;
+        if (is_alone && publish(r, all, p) < 0)
+            return -1;
+        if (map_backup_copy(worker_map(r->w), r->w->job.id, item->key) == NULL)
+            continue;
+        if (prepare(r, all, item, count, p) < 0) {
+            if (p->kind != PROBLEM_EXISTS)
+                return -1;
+            problem_set(&all->clash, PROBLEM_EXISTS, MAP_BACKUP_CLASH_CODE, "%s", p->message);
+        }
+        if ((is_alone || all->count == IMAGE_STEPS_MAX) && publish(r, all, p) < 0)
+            return -1;
+    }
+    return publish(r, all, p);
+}
+
+static int publish_all(const struct rights *r, struct publications *all, struct problem *p)
 {
     struct worker *w = r->w;
     const struct plan *plan = r->plan;
     const struct plan_item *unfinished = plan_find(plan, w->job.published);
-    struct problem clash = {0};
 
     remark_on_plan(w, plan);
     if (!plan_is_being_published(w) && origins_record(w, plan, p) < 0)
@@ -430,34 +493,23 @@ static int publish_all(const struct rights *r, struct problem *p)
     /* First, since the job remembers only one. */
     if (unfinished != NULL && give_access(r, unfinished, p) < 0)
         return -1;
-    for (uint32_t i = 0, count; i < plan->count; i += count) {
-        const struct plan_item *item = &plan->items[i];
-        count = i < plan->buckets_count ? plan->buckets_count : 1;
-        if (map_backup_copy(worker_map(w), w->job.id, item->key) == NULL)
-            continue;
-        if (publish(r, item, count, p) < 0) {
-            if (p->kind != PROBLEM_EXISTS)
-                return -1;
-            problem_set(&clash, PROBLEM_EXISTS, MAP_BACKUP_CLASH_CODE, "%s", p->message);
-        } else if (give_access(r, item, p) < 0) {
-            return -1;
-        }
-    }
-    if (!w->job.has_waited && install_configuration(r, p) < 0)
+    if (publish_items(r, all, p) < 0 || (!w->job.has_waited && install_configuration(r, p) < 0))
         return -1;
-    if (clash.kind == PROBLEM_NONE)
+    if (all->clash.kind == PROBLEM_NONE)
         return rights_remark(r, p);
-    *p = clash;
+    *p = all->clash;
     problem_action(p, "rename or delete that one; the job then resumes by itself");
     return -1;
 }
 
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
 {
+    struct publications *all = mem_zalloc(sizeof(*all));
     struct rights rights;
 
     rights_open(&rights, w, plan);
-    const int result = publish_all(&rights, p);
+    const int result = publish_all(&rights, all, p);
     rights_close(&rights);
+    free(all);
     return result;
 }

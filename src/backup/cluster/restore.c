@@ -8,12 +8,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "admin/api/backup/backup.h"
 #include "backup/browse/listing.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"
 #include "backup/excerpt/excerpt.h"
+#include "base/pool.h"
 
 struct restore {
     struct worker *w;
@@ -99,14 +101,18 @@ static int choose_point(struct restore *r, struct problem *p)
     return worker_report(w, p);
 }
 
-static int fill_and_report(struct restore *r, const struct plan_item *item, struct problem *p)
+static int fill_and_report(struct restore *r, struct problem *p)
 {
-    const uint64_t lost_before = r->losses.ranges;
-    const int result =
-        fill_item(r->w, item, NULL, body_flag(r->w->spec, "salvage") ? &r->losses : NULL, p);
+    struct fill_order *orders = mem_zalloc((r->plan.count + 1) * sizeof(*orders));
+    struct fill_losses *losses = body_flag(r->w->spec, "salvage") ? &r->losses : NULL;
+    uint32_t object;
 
-    if (r->losses.ranges > lost_before || (result < 0 && backup_error_is_loss(p)))
-        worker_record_damage(r->w, r->plan.point, item->number);
+    for (uint32_t i = 0; i < r->plan.count; i++)
+        orders[i].item = &r->plan.items[i];
+    const int result = fill_items(r->w, orders, r->plan.count, losses, &object, p);
+    free(orders);
+    if (result < 0 && backup_error_is_loss(p))
+        worker_record_damage(r->w, r->plan.point, object);
     return result;
 }
 
@@ -123,21 +129,12 @@ static int check_rights(struct restore *r, struct problem *p)
 static int fill(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
-    uint64_t prefetched = 0;
 
     if (plan_check_names(worker_map(w), &r->plan, p) < 0 || check_rights(r, p) < 0 ||
         plan_place(w, &r->plan, p) < 0)
         return -1;
     w->retries = true; /* from here on, giving up would waste what was downloaded */
-    w->steps = r->plan.count;
-    for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
-        for (; prefetched < w->steps && prefetched < w->steps_done + BACKUP_PREFETCH_MAX;
-             prefetched++)
-            backup_index_prefetch(w->repo, &r->plan.items[prefetched].index);
-        if (fill_and_report(r, &r->plan.items[w->steps_done], p) < 0)
-            return -1;
-    }
-    return fill_settle(w, &r->plan, p);
+    return fill_and_report(r, p) < 0 ? -1 : fill_settle(w, &r->plan, p);
 }
 
 /* Old objects would expire as soon as they are back. */

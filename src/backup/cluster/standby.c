@@ -40,10 +40,8 @@ static int store_manifest(struct worker *w, const struct plan *plan, uint32_t po
 {
     char *text = json_dumps(plan->manifest, JSON_COMPACT);
     const struct plan_item item = {.key = MANIFEST_KEY, .size = strlen(text), .pool = pool};
-    uint64_t image;
     /* From its start: an earlier worker may have stored another text for the same point. */
-    int result =
-        fill_aim(w, &item, 0, &image, p) < 0 ? -1 : fill_aim(w, &item, w->job.aim, &image, p);
+    int result = fill_aim(w, &item, 0, p) < 0 ? -1 : fill_aim(w, &item, w->job.aim, p);
 
     w->to.file = 0;
     for (uint64_t at = 0, len; at < item.size && result == 0; at += len) {
@@ -134,9 +132,7 @@ static int drop_unplanned(struct worker *w, const struct plan_item *copy, bool i
 static int take_back(struct worker *w, const struct plan_item *copy, bool is_planned,
                      struct problem *p)
 {
-    uint64_t image;
-
-    return is_planned && is_unsettled(w, copy->key) ? fill_aim(w, copy, 0, &image, p) : 0;
+    return is_planned && is_unsettled(w, copy->key) ? fill_aim(w, copy, 0, p) : 0;
 }
 
 /* ---- Failback ---- */
@@ -269,21 +265,30 @@ static void remark_on_dropped(struct worker *w, const struct plan *next, const s
     remark_names(w, "Deleted as at the other site, and kept only as snapshots", &dropped);
 }
 
-static int advance(struct worker *w, struct plan *next, const struct plan *last, struct problem *p)
+static int fill_changed(struct worker *w, const struct plan *next, const struct plan *last,
+                        struct problem *p)
 {
-    w->job.aim = next->point;
-    if (worker_report(w, p) < 0 || plan_place(w, next, p) < 0)
-        return -1;
-    w->steps = next->count;
-    for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
-        const struct plan_item *item = &next->items[w->steps_done];
+    struct fill_order *orders = mem_zalloc((next->count + 1) * sizeof(*orders));
+    uint32_t count = 0, object;
+
+    for (const struct plan_item *item = next->items; item < next->items + next->count; item++) {
         const struct plan_item *before = last->point != 0 ? plan_find(last, item->key) : NULL;
         const bool is_same = before != NULL && before->size == item->size &&
                              memcmp(&before->index, &item->index, sizeof(item->index)) == 0 &&
                              !is_unsettled(w, item->key);
-        if (!is_same && fill_item(w, item, before != NULL ? &before->index : NULL, NULL, p) < 0)
-            return fail_at(w, next->point, item->number, p);
+        if (!is_same)
+            orders[count++] = (struct fill_order){item, before != NULL ? &before->index : NULL};
     }
+    const int result = fill_items(w, orders, count, NULL, &object, p);
+    free(orders);
+    return result < 0 ? fail_at(w, next->point, object, p) : 0;
+}
+
+static int advance(struct worker *w, struct plan *next, const struct plan *last, struct problem *p)
+{
+    w->job.aim = next->point;
+    if (worker_report(w, p) < 0 || plan_place(w, next, p) < 0 || fill_changed(w, next, last, p) < 0)
+        return -1;
     if (rights_follow_removals(w, last, next, p) < 0 ||
         store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||
         fill_settle(w, next, p) < 0)

@@ -13,6 +13,12 @@ enum {
     GAP_MAX = 256 << 10, /* downloaded rather than making another request */
 };
 
+static_assert((int)BACKUP_EARLY_CHUNKS_MAX < (int)BATCH_ITEMS &&
+                  BACKUP_EARLY_CHUNKS_MAX * BLOB_MAX < BATCH_BYTES,
+              "an early read does not fill a batch");
+static_assert(BACKUP_EARLY_CHUNKS_TOTAL * BACKUP_CHUNK <= BATCH_BYTES,
+              "nor do all together exceed one");
+
 /* One request: neighbours in a pack. */
 struct span {
     struct file_id pack;
@@ -223,6 +229,20 @@ static int turn(struct delivery *d, struct problem *p)
 int delivery_finish(struct delivery *d, struct problem *p)
 {
     return turn(d, p) < 0 ? -1 : turn(d, p);
+}
+
+void delivery_start_early(struct delivery *d)
+{
+    if (d->filling->chunk_bytes == 0)
+        return;
+    plan_spans(d->filling);
+    start_spans(d, d->filling);
+}
+
+int delivery_finish_early(struct delivery *d, const struct backup_sink *sink, struct problem *p)
+{
+    d->sink = *sink;
+    return deliver(d, d->filling, p);
 }
 
 /* ---- Adding ---- */

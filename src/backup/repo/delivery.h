@@ -30,4 +30,9 @@ int delivery_enter(struct delivery *d, struct index_cursor *c, struct problem *p
 
 int delivery_finish(struct delivery *d, struct problem *p);
 
+/* The chunks of an early read (read.h) fit into one batch, so its sink is not needed before the end. These
+ * two replace delivery_finish(). */
+void delivery_start_early(struct delivery *d);
+int delivery_finish_early(struct delivery *d, const struct backup_sink *sink, struct problem *p);
+
 #endif /* BACKUP_REPO_DELIVERY_H */

@@ -112,6 +112,47 @@ int backup_read_ranges(struct backup_repo *r, const struct backup_index *index,
     return result;
 }
 
+/* ---- Early reads ---- */
+
+struct backup_early_read {
+    struct delivery *delivery;
+};
+
+int backup_early_read_start(struct backup_repo *r, const struct backup_index *index,
+                            struct backup_early_read **out, struct problem *p)
+{
+    struct index_cursor cursor;
+    struct delivery *d = delivery_open(r, &(struct backup_sink){0});
+    int result = cursor_init(&cursor, r, index, 0, BACKUP_KEY_END, p);
+
+    check(backup_index_chunks(index) <= BACKUP_EARLY_CHUNKS_MAX);
+    while (result == 0 && cursor_peek(&cursor) != NULL)
+        result = take_entry(d, &cursor, p);
+    cursor_deinit(&cursor);
+    *out = NULL;
+    if (result < 0) {
+        delivery_close(d);
+        return -1;
+    }
+    delivery_start_early(d);
+    *out = mem_zalloc(sizeof(**out));
+    (*out)->delivery = d;
+    return 0;
+}
+
+int backup_early_read_deliver(struct backup_early_read *e, const struct backup_sink *sink,
+                              struct problem *p)
+{
+    return delivery_finish_early(e->delivery, sink, p);
+}
+
+void backup_early_read_close(struct backup_early_read *e)
+{
+    if (e != NULL)
+        delivery_close(e->delivery);
+    free(e);
+}
+
 /* ---- An index and local data ---- */
 
 struct backup_comparison {

@@ -52,6 +52,21 @@ int backup_read(struct backup_repo *r, const struct backup_index *index,
                 const struct backup_index *base, uint64_t key, uint64_t end,
                 const struct backup_sink *sink, struct problem *p);
 
+/*
+ * An *early read* downloads all chunks of a small object before its turn, so that many small objects do not
+ * each wait for theirs. Early reads of BACKUP_EARLY_CHUNKS_TOTAL chunks take the memory of one batch.
+ */
+enum { BACKUP_EARLY_CHUNKS_MAX = 512, BACKUP_EARLY_CHUNKS_TOTAL = 1024 };
+struct backup_early_read;
+
+/* Waits only for the index, which has at most BACKUP_EARLY_CHUNKS_MAX chunks. */
+int backup_early_read_start(struct backup_repo *r, const struct backup_index *index,
+                            struct backup_early_read **out, struct problem *p);
+/* Delivers what backup_read() would without a base. Call it once. */
+int backup_early_read_deliver(struct backup_early_read *e, const struct backup_sink *sink,
+                              struct problem *p);
+void backup_early_read_close(struct backup_early_read *e); /* delivered or not; NULL is fine */
+
 struct backup_key_range {
     uint64_t key, end;
 };
