@@ -16,7 +16,7 @@
 /* Returns the order as the map has it now; its pool is 0 if there is none. */
 static struct map_move order_of(const struct convert *k)
 {
-    const struct map_note *note = map_note(convert_map(k), k->image);
+    const struct map_note *note = map_note(convert_map(k), k->items->image);
 
     return note != NULL ? note->move : (struct map_move){0};
 }
@@ -32,8 +32,8 @@ static int report(struct convert *k, enum move_state state, const char *obstacle
         *at = (char)(*at >= ' ' && *at <= '~' ? *at : '?');
     if (was.state == state && strcmp(was.obstacle, text) == 0)
         return 0;
-    const struct meta_command command = {.kind = META_MOVE_REPORT,
-                                         .move_report = {k->image, k->moves_to, state, text}};
+    const struct meta_command command = {
+        .kind = META_MOVE_REPORT, .move_report = {k->items->image, k->moves_to, state, text}};
     return image_io_command(&k->io, &command, p);
 }
 
@@ -67,7 +67,7 @@ static int check_space(struct convert *k, const char *image, const char *pool, s
 static int check_order(struct convert *k, struct problem *p)
 {
     const struct map *m = convert_map(k);
-    const struct map_image *i = map_image(m, k->image);
+    const struct map_image *i = map_image(m, k->items->image);
 
     if (order_of(k).pool != k->moves_to)
         return problem_set(p, PROBLEM_FAILED, "changed", "the move has finished, or was cancelled");
@@ -81,27 +81,31 @@ static int check_order(struct convert *k, struct problem *p)
     return check_space(k, image, pool, p);
 }
 
-/* Returns as convert_image() does. */
+/* Returns as convert_item.result says. */
 static int try_move(struct convert *k, const struct map_note *note, struct problem *p)
 {
+    struct convert_item *x = k->items;
     /* An image may stay open for weeks, so it is copied again only on request, or once it is idle. */
     const bool awaits_close = note->move.has_waited && note->move.state != MOVE_DUE;
 
-    if (note->frozen != 0 && convert_thaw(k, p) < 0) /* the last worker has died in the switch */
+    if (note->frozen != 0 &&
+        convert_thaw(k, x->image, p) < 0) /* the last worker has died in the switch */
         return -1;
-    const int is_in_use = awaits_close ? convert_query_in_use(k, p) : 0;
+    const int is_in_use = awaits_close ? convert_query_in_use(k, x, p) : 0;
     if (is_in_use != 0)
         return is_in_use;
     if (check_order(k, p) < 0 || report(k, MOVE_DUE, "", p) < 0)
         return -1;
-    const int result = convert_image(k, k->image, p);
-    if (result <= 0 || k->is_open)
-        return result;
-    if (k->left_for == REASON_CHANGED_MEANWHILE && convert_query_in_use(k, p) > 0)
+    convert_batch(k);
+    if (x->result < 0)
+        *p = x->problem;
+    if (x->result <= 0 || x->is_open)
+        return x->result;
+    if (x->left_for == REASON_CHANGED_MEANWHILE && convert_query_in_use(k, x, p) > 0)
         return 1; /* a client has thawed it */
-    if (k->left_for == REASON_HAS_CLONES)
+    if (x->left_for == REASON_HAS_CLONES)
         return refuse_original(p);
-    return problem_set(p, PROBLEM_FAILED, "held_up", "%s", k->why_left);
+    return problem_set(p, PROBLEM_FAILED, "held_up", "%s", x->why_left);
 }
 
 static int run(struct convert *k, const struct transfer *t, struct problem *p)
@@ -114,7 +118,7 @@ static int run(struct convert *k, const struct transfer *t, struct problem *p)
     const struct map_note *note = i != NULL ? map_note(convert_map(k), i->id) : NULL;
     if (note == NULL || note->move.pool == 0)
         return 0;
-    k->image = i->id;
+    convert_add(k, i);
     k->moves_to = note->move.pool;
     k->io.gives_up = true; /* other moves are queued behind this one */
     const int result = try_move(k, note, p);
@@ -122,9 +126,9 @@ static int run(struct convert *k, const struct transfer *t, struct problem *p)
         report(k, MOVE_HELD_UP, p->message, &ignored);
     if (result <= 0)
         return result;
-    if (report(k, MOVE_OPEN, k->why_left, p) < 0)
+    if (report(k, MOVE_OPEN, k->items->why_left, p) < 0)
         return -1;
-    return problem_set(p, PROBLEM_PARTIAL, "in_use", "%s", k->why_left);
+    return problem_set(p, PROBLEM_PARTIAL, "in_use", "%s", k->items->why_left);
 }
 
 int image_move_run_job(const struct transfer *t, struct problem *p)

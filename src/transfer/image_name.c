@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "meta/convert.h"
 #include "meta/copy.h"
 #include "meta/level.h"
 #include "meta/ref.h"
@@ -164,8 +163,6 @@ int image_new_snapshot(const struct transfer *t, const char *image, const char *
 {
     json_t *body = json_pack("{s:s, s:[s]}", "name", name, "images", image), *reply = NULL;
 
-    if (convert_owns_snapshot(name))
-        json_object_set_new(body, "of_conversion", json_true());
     int result = api_request(&t->target, "POST", "snapshots", body, &reply, p);
     json_decref(reply);
     return result;

@@ -1,5 +1,5 @@
 /* The command `skerry pool convert`: checks that the pool can be converted and that the disks have
- * enough space, begins or cancels the conversion, and moves the images one by one
+ * enough space, begins or cancels the conversion, and moves the images, in batches
  * (pool_convert_image.c). */
 
 #include "transfer/pool_convert.h"
@@ -19,6 +19,7 @@
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/map/map_backup.h"
+#include "meta/state/state.h"
 
 enum {
     SCHEME_MAX = 32,
@@ -26,6 +27,12 @@ enum {
     SPACE_WAIT_MS = 1000,
     SPACE_WAITS = 5, /* enough for the OSDs to report space that was just freed */
 };
+
+/* A batch is stored twice until it has moved. It is frozen while the extents of all its images are
+ * searched for changes, which takes time by their size. */
+#define BATCH_BYTES_MAX (UINT64_C(1) << 30)
+#define BATCH_SIZE_MAX  (UINT64_C(4) << 40)
+enum { BATCH_SPACE_PART = 4 }; /* of the new pool's free space, at most */
 
 struct job {
     struct convert k;
@@ -239,19 +246,20 @@ static int check_no_move(const struct job *j, struct problem *p)
 
 /* ---- Space ---- */
 
-/* Returns the image's figure `key` from the API's list, or 0 if it is unknown. The bytes include
- * snapshots, but not redundancy. */
-static uint64_t bytes_of(const struct job *j, const char *image, const char *key)
+/* Returns the image's figure `key` from the API's list, or `unknown`. The bytes include snapshots,
+ * but not redundancy. */
+static uint64_t bytes_of(const struct job *j, const char *image, const char *key, uint64_t unknown)
 {
     const json_t *row;
     size_t n;
 
     json_array_foreach(j->images, n, row)
     {
-        if (strcmp(api_text_of(row, "name"), image) == 0)
+        if (strcmp(api_text_of(row, "name"), image) == 0 &&
+            json_is_integer(json_object_get(row, key)))
             return (uint64_t)api_number_of(row, NULL, key);
     }
-    return 0;
+    return unknown;
 }
 
 struct plan {
@@ -305,8 +313,8 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
         plan->volumes += i->pool == j->from.id && i->volume != 0;
         if (i->pool != j->from.id || i->volume != 0)
             continue;
-        const uint64_t used = bytes_of(j, i->name, "used_bytes");
-        const uint64_t own = bytes_of(j, i->name, "own_bytes");
+        const uint64_t used = bytes_of(j, i->name, "used_bytes", 0);
+        const uint64_t own = bytes_of(j, i->name, "own_bytes", 0);
         const bool is_in_use = image_is_in_use(m, i, SESSION_THREAT_MOVE, clients, why);
         plan->images++;
         plan->in_use += is_in_use;
@@ -418,7 +426,7 @@ static int check_space(struct job *j, const struct plan *plan, struct problem *p
  * be free yet. */
 static int await_space(struct job *j, const char *image, bool is_volume, struct problem *p)
 {
-    uint64_t need = bytes_of(j, image, "used_bytes");
+    uint64_t need = bytes_of(j, image, "used_bytes", 0);
     struct convert_space space;
 
     for (uint32_t waits = 0; waits < SPACE_WAITS; waits++) {
@@ -486,7 +494,7 @@ static int begin(struct job *j, struct problem *p)
     scheme_of(j->wanted.data_shards, j->wanted.replicas, after);
     print(j, "Pool %s changes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
           before, after, plan.images, plan.volumes, data);
-    print(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
+    print(j, "They move to pool %s" CONVERT_POOL_SUFFIX " in turn, which then takes the name.\n",
           j->name);
     print(j, "That needs up to %s more on the disks.\n", need);
     if (plan.in_use > 0)
@@ -583,52 +591,137 @@ static bool skip_if_blocked(struct job *j, struct problem *p)
     return true;
 }
 
-/* In a background run, skips an image that cannot be read. Other errors end the run (false),
- * because the next image would meet them too, and be left with a snapshot. The client is reopened
- * to get rid of the requests that are still in flight. */
-static bool skip_if_unreadable(struct job *j, const char *image, struct problem *p)
+/* Returns true if nothing is known that would hold up the image, and so its batch. */
+static bool may_share_batch(const struct job *j, const struct map_image *i)
 {
-    if (!j->k.is_unattended || strcmp(p->code, "read_failed") != 0)
+    const struct map *m = convert_map(&j->k);
+    char why[PROBLEM_TEXT_MAX];
+    struct problem refusal;
+
+    return i->volume == 0 && !image_is_in_use(m, i, SESSION_THREAT_MOVE, NULL, why) &&
+           !is_needed(m, i) && check_images(j, i->root, &refusal) == 0;
+}
+
+/* Adds the small, idle images that follow the batch's first, if that is one too. */
+static int fill_batch(struct job *j, bool are_clones, struct problem *p)
+{
+    struct convert *k = &j->k;
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->items->image);
+    uint64_t bytes[IMAGE_STEPS_MAX], sum = 0, size = 0; /* bytes: of the items up to each */
+    struct convert_space space;
+
+    /* Each image gets a snapshot, and each of its snapshots a twin. */
+    if (2 * (m->snapshots_count + IMAGE_STEPS_MAX) > META_SNAPSHOTS_MAX ||
+        m->images_count + IMAGE_STEPS_MAX > META_IMAGES_MAX)
+        return 0;
+    for (uint32_t n = 0; n < IMAGE_STEPS_MAX && i != NULL && may_share_batch(j, i); n++) {
+        bytes[n] = sum += bytes_of(j, i->name, "used_bytes", i->size);
+        size += i->size;
+        if (sum > BATCH_BYTES_MAX || size > BATCH_SIZE_MAX)
+            break;
+        if (n > 0)
+            convert_add(k, i);
+        i = next_image(j, are_clones, i->id);
+    }
+    if (k->count > 1 && convert_query_space(j->transfer, j->to.name, &space, p) < 0)
+        return -1;
+    while (k->count > 1 && bytes[k->count - 1] > space.free_bytes / BATCH_SPACE_PART)
+        k->count--;
+    return 0;
+}
+
+/* Counts and prints what has become of an image. A background run skips one that cannot be read.
+ * Other errors end the run (false), because the next images would meet them too, and be left with a
+ * snapshot. */
+static bool take_result(struct job *j, const struct convert_item *x)
+{
+    const char *subject = j->k.count > 1 ? x->name : "it";
+
+    if (x->result < 0 && (!j->k.is_unattended || strcmp(x->problem.code, "read_failed") != 0))
         return false;
-    snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
-    skip_image(j, p);
-    convert_close(&j->k);
-    return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
-           convert_thaw_all(&j->k, j->from.id, p) == 0;
+    if (x->result < 0 || (x->result > 0 && j->left == 0))
+        snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", x->name,
+                 x->result < 0 ? x->problem.message : x->why_left);
+    j->is_held_up |= x->result < 0;
+    j->left += x->result != 0;
+    j->moved += x->result == 0;
+    j->lacks_space = j->lacks_space && x->result != 0;
+    if (x->result == 0)
+        print(j, "  %s has moved\n", subject);
+    else if (x->result > 0)
+        print(j, "  %s is copied, and stays for now: %s\n", subject, x->why_left);
+    return true;
+}
+
+/* An image that was deleted since the batch began might as well have been deleted before its turn. */
+static bool is_gone(struct job *j, const struct convert_item *x)
+{
+    struct problem interrupted;
+
+    if (j->k.count == 1 || x->problem.kind == PROBLEM_TIMED_OUT ||
+        image_io_look(&j->k.io, &interrupted) < 0)
+        return false;
+    const struct map_image *i = map_image(convert_map(&j->k), x->image);
+    return i == NULL || !convert_moves(i);
+}
+
+static int move_batch(struct job *j, struct problem *p)
+{
+    struct convert *k = &j->k;
+    const struct convert_item *fatal = NULL;
+    bool has_failed = false;
+
+    if (k->count > 1)
+        print(j, "Copying %s and %u more.\n", k->items->name, k->count - 1);
+    else
+        print(j, "Copying %s.\n", k->items->name);
+    convert_batch(k);
+    for (const struct convert_item *x = k->items; x < k->items + k->count; x++) {
+        has_failed |= x->result < 0;
+        if (x->result < 0 && fatal == NULL && is_gone(j, x))
+            continue;
+        if (!take_result(j, x) && fatal == NULL)
+            fatal = x;
+    }
+    if (fatal != NULL) {
+        *p = fatal->problem;
+        if (k->count > 1 && p->kind != PROBLEM_INTERRUPTED)
+            snprintf(p->message, sizeof(p->message), "%s: %.260s", fatal->name,
+                     fatal->problem.message);
+        return -1;
+    }
+    if (!has_failed)
+        return 0;
+    convert_close(k); /* to get rid of the requests that are still in flight */
+    return open_client(j, p) < 0 || image_io_look(&k->io, p) < 0
+               ? -1
+               : convert_thaw_all(k, j->from.id, p);
 }
 
 static int move_images(struct job *j, bool are_clones, struct problem *p)
 {
-    char name[MAP_SUBJECT_MAX];
+    struct convert *k = &j->k;
     uint64_t id = 0;
 
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         id = i->id;
-        if (j->k.is_unattended && j->left > 0 && is_needed(convert_map(&j->k), i))
+        if (k->is_unattended && j->left > 0 && is_needed(convert_map(k), i))
             continue; /* it would be frozen in vain, and its copy would take the clone's space */
-        map_subject(convert_map(&j->k), i, name);
-        if (check_images(j, i->root, p) < 0 || (!has_taken_space(convert_map(&j->k), i) &&
-                                                await_space(j, name, i->volume != 0, p) < 0)) {
+        k->count = 0;
+        convert_add(k, i);
+        if (check_images(j, i->root, p) < 0 ||
+            (!has_taken_space(convert_map(k), i) &&
+             await_space(j, k->items->name, i->volume != 0, p) < 0)) {
             if (!skip_if_blocked(j, p))
                 return -1;
             continue;
         }
-        print(j, "Copying %s.\n", name);
-        const int result = convert_image(&j->k, id, p);
-        if (result < 0 && !skip_if_unreadable(j, name, p))
+        if (fill_batch(j, are_clones, p) < 0 || move_batch(j, p) < 0)
             return -1;
-        if (result < 0)
-            continue;
-        if (result > 0 && j->left++ == 0)
-            snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
-        j->moved += result == 0;
-        j->lacks_space = j->lacks_space && result != 0;
-        if (result == 0)
-            print(j, "  it has moved\n");
-        else
-            print(j, "  it is copied, and stays for now: %s\n", j->k.why_left);
+        id = k->items[k->count - 1].image;
     }
-    return image_io_look(&j->k.io, p);
+    return image_io_look(&k->io, p);
 }
 
 static bool is_in_background(const struct job *j)

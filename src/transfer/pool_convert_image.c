@@ -1,7 +1,10 @@
 /*
- * Moves one image or volume to the new pool. Its snapshots are copied first, while clients keep
- * writing. Then the image is *frozen* (made read-only), the remaining changes are copied, and the
- * copy replaces it. V3 to V5 are rules of meta/apply/apply_convert.c.
+ * Moves a batch of images, or one volume, to the new pool. An image's snapshots are copied first,
+ * while clients keep writing. Then the image is *frozen* (made read-only), the remaining changes are
+ * copied, and the copy replaces it. V3 to V5 are rules of meta/apply/apply_convert.c.
+ *
+ * Each step is taken for the whole batch at once, so that the commands share entries of Raft's log.
+ * Only the data is copied image by image. An item that fails, or cannot move yet, takes no more steps.
  */
 
 #include "transfer/pool_convert.h"
@@ -9,10 +12,13 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "admin/in_use.h"
+#include "base/check.h"
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
@@ -71,6 +77,86 @@ int convert_query_clients(const struct transfer *t, json_t **clients, struct pro
     return api_request(&t->target, "GET", "possible-clients", NULL, clients, p);
 }
 
+/* ---- The batch ---- */
+
+void convert_add(struct convert *k, const struct map_image *i)
+{
+    check(k->count < IMAGE_STEPS_MAX &&
+          (k->count == 0 || (i->volume == 0 && !k->items->is_volume)));
+    struct convert_item *x = &k->items[k->count++];
+
+    *x = (struct convert_item){.image = i->id, .is_volume = i->volume != 0};
+    map_subject(convert_map(k), i, x->name);
+}
+
+/* Returns the next item after `x` that is still on its way, or with NULL the first. */
+static struct convert_item *next_item(struct convert *k, struct convert_item *x)
+{
+    for (x = x != NULL ? x + 1 : k->items; x < k->items + k->count; x++) {
+        if (x->result == 0)
+            return x;
+    }
+    return NULL;
+}
+
+static void fail_all(struct convert *k, const struct problem *p)
+{
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        x->result = -1;
+        x->problem = *p;
+    }
+}
+
+static void leave(struct convert_item *x, const char *why)
+{
+    x->result = 1;
+    str_copy(x->why_left, sizeof(x->why_left), why);
+}
+
+static struct image_step *step_of(struct convert *k, const struct convert_item *x)
+{
+    return &k->steps[x - k->items];
+}
+
+static void plan_command(struct convert *k, const struct convert_item *x,
+                         struct meta_command command)
+{
+    *step_of(k, x) = (struct image_step){.kind = IMAGE_STEP_COMMAND, .command = command};
+}
+
+/* Takes the steps that are planned. With `may_wait`, a refusal is no failure if it is temporary,
+ * because somebody else is using or changing the image. */
+static void take_steps(struct convert *k, bool may_wait)
+{
+    image_io_together(&k->io, k->steps, k->count);
+    for (struct convert_item *x = k->items; x < k->items + k->count; x++) {
+        struct image_step *s = step_of(k, x);
+        if (s->kind == IMAGE_STEP_NONE)
+            continue;
+        s->kind = IMAGE_STEP_NONE;
+        if (may_wait && (s->result.code == -ESTALE || s->result.code == -EBUSY)) {
+            leave(x, s->result.message);
+            x->left_for = s->result.reason;
+            x->is_open = s->result.reason == REASON_HAS_CLIENTS;
+        } else {
+            x->result = image_step_check(s, &x->problem);
+        }
+    }
+}
+
+/* Refreshes the map, and fails the items that it lacks. */
+static void look(struct convert *k)
+{
+    struct problem p;
+
+    if (next_item(k, NULL) != NULL && image_io_look(&k->io, &p) < 0)
+        fail_all(k, &p);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        if (map_image(convert_map(k), x->image) == NULL)
+            x->result = changed(&x->problem);
+    }
+}
+
 /* ---- Copying one snapshot ---- */
 
 /* Writes a piece to the copy, and now and then saves the progress. Pieces arrive in order, so once
@@ -78,86 +164,76 @@ int convert_query_clients(const struct transfer *t, json_t **clients, struct pro
 static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct convert *k = arg;
+    const struct convert_item *x = k->copying;
     const uint64_t end = piece->op.offset + piece->op.len;
     const struct meta_command so_far = {
         .kind = META_CONVERT_COPIED,
         .convert_copied = {
-            .image = k->image,
-            .ticket = k->ticket,
-            .done = k->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
+            .image = x->image,
+            .ticket = x->ticket,
+            .done = x->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
             .is_partial = true}};
 
     if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
         return -1;
-    if (k->snapshot == 0 || !image_io_note_is_due(&k->io))
+    if (x->snapshot == 0 || !image_io_note_is_due(&k->io))
         return 0;
     return image_ring_drain(&k->to, p) < 0 ? -1 : image_io_command(&k->io, &so_far, p);
 }
 
-/* Takes over the destination image, and fences the writes of earlier runs (V3). */
-static int claim_destination(struct convert *k, struct problem *p)
-{
-    const struct meta_command aim = {.kind = META_CONVERT_AIM, .convert_aim = {.image = k->image}};
-
-    if (image_io_command(&k->io, &aim, p) < 0)
-        return -1;
-    const uint64_t copy = k->io.call.result.id >> 32;
-    if (image_io_fence(&k->io, copy, (uint32_t)k->io.call.result.id, p) < 0)
-        return -1;
-    k->ticket = convert_ticket(copy, k->io.fence.epoch_next);
-    return 0;
-}
-
 /* Opens the source and the destination from the same map. Sets *done to how far an earlier run has
  * copied this snapshot. */
-static int open_handles(struct convert *k, uint64_t *done, struct problem *p)
+static int open_handles(struct convert *k, struct convert_item *x, uint64_t *done,
+                        struct problem *p)
 {
     struct client *client = k->io.way.net.client;
     const struct map *m = convert_map(k);
-    const struct map_image *i = map_image(m, k->image), *copy = map_image(m, k->ticket >> 32);
-    const struct map_note *note = map_note(m, k->ticket >> 32);
+    const struct map_image *i = map_image(m, x->image), *copy = map_image(m, x->ticket >> 32);
+    const struct map_note *note = map_note(m, x->ticket >> 32);
 
     k->since = note != NULL ? note->copy_since : 0;
-    k->snapshot = note != NULL ? note->copy_moment : 0;
+    x->snapshot = note != NULL ? note->copy_moment : 0;
     *done = note != NULL ? note->copy_done : 0;
-    if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != k->ticket ||
-        client_moment_open(client, i->id, k->snapshot, &k->from.handle) != 0 ||
+    if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != x->ticket ||
+        client_moment_open(client, i->id, x->snapshot, &k->from.handle) != 0 ||
         client_moment_open(client, copy->id, 0, &k->to.handle) != 0)
         return changed(p);
+    k->copying = x;
     k->from.file = k->to.file = 0;
     k->object_size = map_pool(m, i->pool)->object_size;
-    k->size = k->io.total = client_handle_size(k->from.handle);
+    x->size = k->io.total = client_handle_size(k->from.handle);
     return 0;
 }
 
-/* Zeroes the copy beyond k->size, where it may have data from a time when the image was larger. */
-static int clear_tail(struct convert *k, struct problem *p)
+/* Zeroes the copy beyond x->size, where it may have data from a time when the image was larger. */
+static int clear_tail(struct convert *k, const struct convert_item *x, struct problem *p)
 {
     const uint64_t end = client_handle_size(k->to.handle);
-    struct image_piece *piece = end > k->size ? image_ring_take(&k->to, p) : NULL;
+    struct image_piece *piece = end > x->size ? image_ring_take(&k->to, p) : NULL;
 
     if (piece != NULL)
-        image_ring_start(&k->to, piece, CLIENT_ZERO, k->size, end - k->size);
-    return piece != NULL || end <= k->size ? 0 : -1;
+        image_ring_start(&k->to, piece, CLIENT_ZERO, x->size, end - x->size);
+    return piece != NULL || end <= x->size ? 0 : -1;
 }
 
-static int copy_from(struct convert *k, uint64_t done, struct problem *p)
+static int copy_from(struct convert *k, const struct convert_item *x, uint64_t done,
+                     struct problem *p)
 {
-    const struct volume_delta delta = {k->image, k->snapshot, k->since};
+    const struct volume_delta delta = {x->image, x->snapshot, k->since};
 
     if (done > 0 && !k->io.transfer->is_quiet)
-        printf("  going on at %s %" PRIu64 "\n", k->is_volume ? "file" : "byte",
-               k->is_volume ? done >> META_FILE_SHIFT : done);
-    const int result = k->is_volume ? volume_read_from(&k->from, &k->pages, &delta, done, p)
+        printf("  going on at %s %" PRIu64 "\n", x->is_volume ? "file" : "byte",
+               x->is_volume ? done >> META_FILE_SHIFT : done);
+    const int result = x->is_volume ? volume_read_from(&k->from, &k->pages, &delta, done, p)
                                     : image_read_from(&k->from, done, true, k->since, p);
-    return result < 0 || clear_tail(k, p) < 0 ? -1 : image_ring_drain(&k->to, p);
+    return result < 0 || clear_tail(k, x, p) < 0 ? -1 : image_ring_drain(&k->to, p);
 }
 
 /* Adds the snapshot's name to a read error, and returns -1. Overwriting the image's block would not
  * help, since the snapshot keeps the bad one. The snapshot may be the conversion's own. */
-static int name_unreadable(const struct convert *k, struct problem *p)
+static int name_unreadable(const struct convert *k, const struct convert_item *x, struct problem *p)
 {
-    const struct map_snapshot *t = map_snapshot(convert_map(k), k->snapshot);
+    const struct map_snapshot *t = map_snapshot(convert_map(k), x->snapshot);
 
     if (t != NULL && problem_has_reason(p, REASON_DATA_UNREADABLE)) {
         const struct problem error = *p;
@@ -169,282 +245,396 @@ static int name_unreadable(const struct convert *k, struct problem *p)
     return -1;
 }
 
-/* Copies the next snapshot. If none is left, k->snapshot becomes 0, and the image itself is copied
- * if it is frozen. */
-static int copy_next_delta(struct convert *k, bool is_frozen, struct problem *p)
+/*
+ * After a failed copy, frees the rings for the other items. That waits for the writes in flight, as
+ * frozen images must not. Then the others stay instead.
+ */
+static void give_up_copy(struct convert *k, const struct convert_item *failed)
+{
+    struct problem interrupted;
+
+    if (next_item(k, NULL) != NULL && !failed->is_frozen &&
+        image_ring_abandon(&k->from, &interrupted) == 0 &&
+        image_ring_abandon(&k->to, &interrupted) == 0) {
+        client_handle_close(k->from.handle);
+        client_handle_close(k->to.handle);
+        return;
+    }
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+        leave(x, "another image of its batch could not be copied");
+}
+
+/* Copies the snapshot that the copy is aimed at. If none is left, x->snapshot becomes 0, and the image
+ * itself is copied if it is frozen. */
+static void copy_delta(struct convert *k, struct convert_item *x)
 {
     uint64_t done;
 
-    if (claim_destination(k, p) < 0 || open_handles(k, &done, p) < 0)
-        return -1;
-    if ((k->snapshot != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
-        return name_unreadable(k, p);
+    x->result = open_handles(k, x, &done, &x->problem);
+    if (x->result < 0)
+        return;
+    if ((x->snapshot != 0 || (x->is_frozen && RULE(last_copy))) &&
+        copy_from(k, x, done, &x->problem) < 0) {
+        x->result = name_unreadable(k, x, &x->problem);
+        give_up_copy(k, x);
+        return;
+    }
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
-    const struct meta_command copied = {.kind = META_CONVERT_COPIED,
-                                        .convert_copied = {.image = k->image, .ticket = k->ticket}};
-    return k->snapshot != 0 ? image_io_command(&k->io, &copied, p) : 0;
 }
 
-static int copy_deltas(struct convert *k, bool is_frozen, struct problem *p)
+/* ---- Rounds of copying ---- */
+
+static struct convert_item *next_behind(struct convert *k, struct convert_item *x)
 {
-    do {
-        if (copy_next_delta(k, is_frozen, p) < 0)
-            return -1;
-    } while (k->snapshot != 0);
-    return 0;
+    do
+        x = next_item(k, x);
+    while (x != NULL && !x->is_behind);
+    return x;
 }
 
-/* ---- The image ---- */
-
-int convert_thaw(struct convert *k, struct problem *p)
+/* Takes over the destination images, and fences the writes of earlier runs (V3). */
+static void claim_destinations(struct convert *k)
 {
-    const struct meta_command thaw = {.kind = META_CONVERT_FREEZE,
-                                      .convert_freeze = {.image = k->image, .thaw = true}};
+    for (struct convert_item *x = NULL; (x = next_behind(k, x)) != NULL;)
+        plan_command(
+            k, x,
+            (struct meta_command){.kind = META_CONVERT_AIM, .convert_aim = {.image = x->image}});
+    take_steps(k, false);
+    for (struct convert_item *x = NULL; (x = next_behind(k, x)) != NULL;) {
+        const uint64_t ticket = step_of(k, x)->result.id;
+        *step_of(k, x) = (struct image_step){
+            .kind = IMAGE_STEP_FENCE, .image = ticket >> 32, .epoch = (uint32_t)ticket};
+    }
+    take_steps(k, false);
+    for (struct convert_item *x = NULL; (x = next_behind(k, x)) != NULL;)
+        x->ticket = convert_ticket(step_of(k, x)->image, (uint32_t)step_of(k, x)->result.id);
+}
+
+/* Each round copies one more snapshot of each item that is behind. */
+static void copy_deltas(struct convert *k)
+{
+    while (next_behind(k, NULL) != NULL) {
+        claim_destinations(k);
+        for (struct convert_item *x = NULL; (x = next_behind(k, x)) != NULL;)
+            copy_delta(k, x);
+        for (struct convert_item *x = NULL; (x = next_behind(k, x)) != NULL;) {
+            x->is_behind = x->snapshot != 0;
+            if (x->is_behind)
+                plan_command(k, x,
+                             (struct meta_command){
+                                 .kind = META_CONVERT_COPIED,
+                                 .convert_copied = {.image = x->image, .ticket = x->ticket}});
+        }
+        take_steps(k, false);
+    }
+}
+
+/* ---- While the images are in use ---- */
+
+static struct meta_command thaw_command(uint64_t image)
+{
+    return (struct meta_command){.kind = META_CONVERT_FREEZE,
+                                 .convert_freeze = {.image = image, .thaw = true}};
+}
+
+int convert_thaw(struct convert *k, uint64_t image, struct problem *p)
+{
+    const struct meta_command thaw = thaw_command(image);
 
     return image_io_command(&k->io, &thaw, p);
 }
 
+/* The map may change with each command, so this goes by IDs and not by places. */
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
 {
-    for (uint32_t n = 0; n < convert_map(k)->notes_count; n++) {
-        const struct map_note *note = &convert_map(k)->notes[n];
-        const struct map_image *i = note->frozen != 0 ? map_image(convert_map(k), note->id) : NULL;
-        k->image = note->id;
-        if (i != NULL && i->pool == pool && convert_moves(i) && convert_thaw(k, p) < 0)
-            return -1;
+    uint64_t *frozen = mem_zalloc((convert_map(k)->notes_count + 1) * sizeof(*frozen));
+    const struct map *m = convert_map(k);
+    uint32_t count = 0;
+    int result = 0;
+
+    for (const struct map_note *note = m->notes; note < m->notes + m->notes_count; note++) {
+        const struct map_image *i = note->frozen != 0 ? map_image(m, note->id) : NULL;
+        if (i != NULL && i->pool == pool && convert_moves(i))
+            frozen[count++] = i->id;
+    }
+    for (uint32_t n = 0; n < count && result == 0; n++)
+        result = convert_thaw(k, frozen[n], p);
+    free(frozen);
+    return result;
+}
+
+static uint32_t count_own_snapshots(const struct map *m, uint64_t image)
+{
+    uint32_t count = 0;
+
+    for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++)
+        count += t->image == image && convert_owns_snapshot(t->name);
+    return count;
+}
+
+/* Takes a snapshot of each item and copies up to it, while clients keep writing. The conversion's
+ * older snapshots are deleted once a newer one is copied. So if an item has several, they are copied
+ * first, and failing runs do not pile up more. */
+static void copy_in_use(struct convert *k)
+{
+    char snapshot[META_NAME_MAX];
+
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+        plan_command(k, x, thaw_command(x->image));
+    take_steps(k, false);
+    look(k);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+        x->is_behind = count_own_snapshots(convert_map(k), x->image) > 1;
+    if (next_behind(k, NULL) != NULL) {
+        copy_deltas(k);
+        look(k);
+    }
+    const struct map *m = convert_map(k);
+    snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        map_subject(m, map_image(m, x->image), x->name);
+        *step_of(k, x) =
+            (struct image_step){.kind = IMAGE_STEP_SNAPSHOT, .name = snapshot, .images = x->name};
+        x->is_behind = true;
+    }
+    take_steps(k, false);
+    copy_deltas(k);
+}
+
+/* Returns the pool that the items leave, if they should not for now; else 0. */
+static uint32_t unsafe_to_leave(struct convert *k)
+{
+    const struct map *m = convert_map(k);
+
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        const struct map_image *i = map_image(m, x->image);
+        if (i == NULL)
+            continue;
+        const bool is_unsafe = k->moves_to != 0 ? convert_is_unsafe_between(m, i->pool, k->moves_to)
+                                                : convert_is_unsafe(m, i->pool);
+        return is_unsafe ? i->pool : 0;
     }
     return 0;
 }
 
-static uint32_t count_own_snapshots(const struct convert *k)
+static void await_safety(struct convert *k)
 {
-    const struct map *m = convert_map(k);
-    uint32_t count = 0;
-
-    for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++)
-        count += t->image == k->image && convert_owns_snapshot(t->name);
-    return count;
-}
-
-/* Takes a snapshot and copies up to it, while clients keep writing. The conversion's older
- * snapshots are deleted once a newer one is copied. So if it has several, they are copied first,
- * and failing runs do not pile up more. */
-static int copy_in_use(struct convert *k, struct problem *p)
-{
-    char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
-
-    if (convert_thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
-        return -1;
-    if (map_image(convert_map(k), k->image) == NULL)
-        return changed(p);
-    k->is_volume = map_image(convert_map(k), k->image)->volume != 0;
-    if (count_own_snapshots(k) > 1 &&
-        (copy_deltas(k, false, p) < 0 || image_io_look(&k->io, p) < 0))
-        return -1;
-    const struct map *m = convert_map(k);
-    const struct map_image *i = map_image(m, k->image);
-    if (i == NULL)
-        return changed(p);
-    map_subject(m, i, name);
-    snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
-    return image_new_snapshot(k->io.transfer, name, snapshot, p) < 0 ? -1
-                                                                     : copy_deltas(k, false, p);
-}
-
-static bool is_unsafe_to_move(const struct convert *k)
-{
-    const struct map_image *i = map_image(convert_map(k), k->image);
-
-    if (i == NULL)
-        return false;
-    return k->moves_to != 0 ? convert_is_unsafe_between(convert_map(k), i->pool, k->moves_to)
-                            : convert_is_unsafe(convert_map(k), i->pool);
-}
-
-static int await_safety(struct convert *k, struct problem *p)
-{
-    const struct map *m = convert_map(k);
+    const uint32_t pool = unsafe_to_leave(k);
     struct problem obstacle;
 
+    if (pool == 0)
+        return;
     problem_set(&obstacle, PROBLEM_FAILED, "failed",
                 "the new pool lacks replicas or shards (see skerry status)");
     if (k->moves_to != 0) { /* moves to other pools are queued behind this one */
-        *p = obstacle;
-        return -1;
+        fail_all(k, &obstacle);
+        return;
     }
     if (k->is_unattended)
-        convert_background_record_error(k, map_pool(m, map_image(m, k->image)->pool), &obstacle);
+        convert_background_record_error(k, map_pool(convert_map(k), pool), &obstacle);
     if (!k->io.transfer->is_quiet) {
         printf("  waiting: %s\n", obstacle.message);
         fflush(stdout);
     }
-    while (is_unsafe_to_move(k)) {
-        if (image_io_rest(&k->io, ROUND_MS, p) < 0)
-            return -1;
+    while (unsafe_to_leave(k) != 0) {
+        if (image_io_rest(&k->io, ROUND_MS, &obstacle) < 0)
+            fail_all(k, &obstacle);
     }
-    return 0;
 }
 
-/* Brings the copy up to date while the image is in use. Returns 0, -1, or 1 if a volume changes too
- * fast to move, so that freezing it would stall its clients in vain. */
-static int catch_up(struct convert *k, struct problem *p)
+/* Brings the copies up to date while the images are in use. A volume stays if it changes too fast,
+ * so that freezing it would stall its clients in vain. */
+static void catch_up(struct convert *k)
 {
+    struct convert_item *volume = k->items->is_volume ? k->items : NULL;
     uint64_t took_ms;
     uint32_t rounds = 0;
 
     do {
-        if (is_unsafe_to_move(k) && await_safety(k, p) < 0)
-            return -1;
+        await_safety(k);
         const uint64_t begun_ns = loop_now(k->io.loop);
-        if (copy_in_use(k, p) < 0)
-            return -1;
+        copy_in_use(k);
+        if (next_item(k, NULL) == NULL)
+            return;
         took_ms = (loop_now(k->io.loop) - begun_ns) / NS_PER_MS;
-    } while (is_unsafe_to_move(k) ||
-             (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX));
-    if (k->is_volume) /* a volume has no size */
+    } while (unsafe_to_leave(k) != 0 ||
+             (volume != NULL && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX));
+    if (volume != NULL || k->count > 1) /* there is no one size to show */
         k->io.total = k->io.moved / 2;
     image_io_progress_end(&k->io);
-    if (!k->is_volume || took_ms < ROUND_MS_MAX)
-        return 0;
-    snprintf(k->why_left, sizeof(k->why_left),
+    if (volume == NULL || took_ms < ROUND_MS_MAX)
+        return;
+    volume->result = 1;
+    snprintf(volume->why_left, sizeof(volume->why_left),
              "what its clients write meanwhile takes %" PRIu64 " s to copy", took_ms / 1000);
-    return 1;
 }
 
-/* Handles a refused command. Returns 1 if the refusal is temporary, because somebody else is using
- * or changing the image (`why_left` says how), and -1 otherwise. */
-static int leave_or_fail(struct convert *k, struct problem *p)
+static int query_fresh_clients(struct convert *k, json_t **clients, struct problem *p)
 {
-    const struct meta_result *r = &k->io.call.result;
-
-    if (r->code != -ESTALE && r->code != -EBUSY)
-        return -1;
-    str_copy(k->why_left, sizeof(k->why_left), r->message);
-    k->left_for = r->reason;
-    k->is_open = r->reason == REASON_HAS_CLIENTS;
-    *p = (struct problem){0};
-    return 1;
+    return image_io_look(&k->io, p) < 0 ? -1 : convert_query_clients(k->io.transfer, clients, p);
 }
 
-int convert_query_in_use(struct convert *k, struct problem *p)
+static int judge_in_use(const struct map *m, struct convert_item *x, const json_t *clients,
+                        struct problem *p)
+{
+    const struct map_image *i = map_image(m, x->image);
+
+    x->is_open = i != NULL && image_is_in_use(m, i, SESSION_THREAT_MOVE, clients, x->why_left);
+    return i == NULL ? changed(p) : x->is_open;
+}
+
+int convert_query_in_use(struct convert *k, struct convert_item *x, struct problem *p)
 {
     json_t *clients;
 
-    if (image_io_look(&k->io, p) < 0 || convert_query_clients(k->io.transfer, &clients, p) < 0)
+    if (query_fresh_clients(k, &clients, p) < 0)
         return -1;
-    const struct map_image *i = map_image(convert_map(k), k->image);
-    k->is_open =
-        i != NULL && image_is_in_use(convert_map(k), i, SESSION_THREAT_MOVE, clients, k->why_left);
+    const int result = judge_in_use(convert_map(k), x, clients, p);
     json_decref(clients);
-    return i == NULL ? changed(p) : k->is_open;
+    return result;
 }
 
 /* Returns true if the copy has a whole snapshot, and is not in the middle of another. */
-static bool was_copied_once(const struct convert *k)
+static bool was_copied_once(const struct map *m, uint64_t image)
 {
-    const struct map_note *note = map_note(convert_map(k), k->image);
-    const struct map_note *copy = note != NULL ? map_note(convert_map(k), note->copy) : NULL;
+    const struct map_note *note = map_note(m, image);
+    const struct map_note *copy = note != NULL ? map_note(m, note->copy) : NULL;
 
     return copy != NULL && copy->copy_since != 0 && copy->copy_moment == 0;
 }
 
-/* Freezes the image (0), unless it is in use (1). A client without a session that connects after
- * the check gets errors, but loses no acknowledged write. */
-static int freeze_if_unused(struct convert *k, struct problem *p)
+/* Leaves the items that are in use: all of them, or only those that were copied once. */
+static void leave_those_in_use(struct convert *k, bool only_copied)
 {
-    const int is_in_use = convert_query_in_use(k, p);
+    json_t *clients = NULL;
+    struct problem p;
 
-    if (is_in_use != 0)
-        return is_in_use;
-    const struct map_image *i = map_image(convert_map(k), k->image);
-    const struct meta_command freeze = {.kind = META_CONVERT_FREEZE,
-                                        .convert_freeze = {.image = k->image, .epoch = i->epoch}};
-    return image_io_command(&k->io, &freeze, p) < 0 ? leave_or_fail(k, p) : 0;
-}
-
-/* Waits until no write from before the freeze can land. `epoch` is the one that the freeze began. */
-static int stop_writes(struct convert *k, uint32_t epoch, struct problem *p)
-{
-    const struct map_image frozen = {.id = k->image, .epoch = epoch};
-
-    return k->moves_to != 0 ? image_io_drain(&k->io, &frozen, p) /* rule 5 in apply_move.c */
-                            : image_io_fence(&k->io, k->image, epoch, p);
-}
-
-/* Stops earlier writes, copies the last changes, and switches to the copy. The switch is
- * refused unless the image has stayed frozen, so the copy has every acknowledged write (V4).
- * Returns as convert_image() does. */
-static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
-{
-    if (stop_writes(k, epoch, p) < 0)
-        return -1;
-    const uint32_t fenced_epoch = k->io.fence.epoch_next;
-    if (copy_deltas(k, true, p) < 0)
-        return -1;
-    if (is_unsafe_to_move(k)) {
-        str_copy(k->why_left, sizeof(k->why_left), "the new pool has just lost replicas or shards");
-        return 1;
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        if (only_copied && !was_copied_once(convert_map(k), x->image))
+            continue;
+        if (clients == NULL && query_fresh_clients(k, &clients, &p) < 0) {
+            fail_all(k, &p);
+            return;
+        }
+        x->result = judge_in_use(convert_map(k), x, clients, &x->problem);
     }
-    const struct meta_command command = {
-        .kind = META_CONVERT_SWITCH,
-        .convert_switch = {
-            .image = k->image, .ticket = k->ticket, .epoch = fenced_epoch, .size = k->size}};
-    if (image_io_command(&k->io, &command, p) < 0)
-        return leave_or_fail(k, p);
-    MARK_IF(k->is_volume, volume_moves_to_another_pool);
-    MARK_IF(!k->is_volume, image_moves_to_another_pool);
-    MARK_IF(k->moves_to != 0, single_image_moves);
-    return 0;
+    json_decref(clients);
 }
 
-/* Returns true if the image is a volume that is no longer frozen. The leader thaws a volume whose
- * move takes too long (V5). */
-static bool was_thawed(struct convert *k)
+/* ---- The switch ---- */
+
+/* Freezes the items that are not in use, and waits until no write from before can land. A client
+ * without a session that connects after the check gets errors, but loses no acknowledged write. */
+static void freeze_unused(struct convert *k)
+{
+    const bool drains = k->moves_to != 0; /* rule 5 in apply_move.c */
+
+    leave_those_in_use(k, false);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        const uint32_t epoch = map_image(convert_map(k), x->image)->epoch;
+        plan_command(k, x,
+                     (struct meta_command){.kind = META_CONVERT_FREEZE,
+                                           .convert_freeze = {.image = x->image, .epoch = epoch}});
+    }
+    take_steps(k, true);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        const uint32_t epoch = (uint32_t)step_of(k, x)->result.id; /* that the freeze began */
+        x->is_frozen = true;
+        *step_of(k, x) = (struct image_step){.kind = drains ? IMAGE_STEP_DRAIN : IMAGE_STEP_FENCE,
+                                             .image = x->image,
+                                             .epoch = drains ? epoch - 1 : epoch};
+    }
+    take_steps(k, false);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+        x->epoch = (uint32_t)step_of(k, x)->result.id;
+}
+
+/* Copies the last changes, and switches to the copies. A switch is refused unless its image has
+ * stayed frozen, so the copy has every acknowledged write (V4). */
+static void switch_frozen(struct convert *k)
+{
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+        x->is_behind = true;
+    copy_deltas(k);
+    const bool is_unsafe = unsafe_to_leave(k) != 0;
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        if (is_unsafe)
+            leave(x, "the new pool has just lost replicas or shards");
+        else
+            plan_command(k, x,
+                         (struct meta_command){.kind = META_CONVERT_SWITCH,
+                                               .convert_switch = {.image = x->image,
+                                                                  .ticket = x->ticket,
+                                                                  .epoch = x->epoch,
+                                                                  .size = x->size}});
+    }
+    take_steps(k, true);
+    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;) {
+        MARK_IF(x->is_volume, volume_moves_to_another_pool);
+        MARK_IF(!x->is_volume, image_moves_to_another_pool);
+        MARK_IF(k->moves_to != 0, single_image_moves);
+        MARK_IF(next_item(k, x) != NULL, images_move_together);
+    }
+}
+
+/* The leader thaws a volume whose move takes too long (V5). That is then the volume's failure. */
+static void notice_thaw(struct convert *k, struct convert_item *x)
 {
     struct problem interrupted;
 
-    if (!k->is_volume || image_io_look(&k->io, &interrupted) < 0)
-        return false;
-    const struct map_image *i = map_image(convert_map(k), k->image);
-    return i != NULL && !map_image_is_held(i);
+    if (!x->is_volume || !x->is_frozen || x->result == 0 || image_io_look(&k->io, &interrupted) < 0)
+        return;
+    const struct map_image *i = map_image(convert_map(k), x->image);
+    if (i == NULL || map_image_is_held(i))
+        return;
+    MARK(volume_was_thawed_before_it_moved);
+    if (x->result < 0)
+        str_copy(x->why_left, sizeof(x->why_left), x->problem.message);
+    x->is_frozen = false;
+    x->result = problem_set(&x->problem, PROBLEM_TIMED_OUT, "timed_out",
+                            "the volume did not move within %d s, and its clients have resumed",
+                            CONVERT_HOLD_S);
+    problem_why(&x->problem, "%s", x->why_left);
+    problem_action(&x->problem, "run the command again when its write load is lower");
 }
 
-int convert_image(struct convert *k, uint64_t image, struct problem *p)
+static void thaw_unmoved(struct convert *k)
 {
-    const bool gives_up = k->io.gives_up;
     struct problem not_thawed;
 
-    k->image = image;
+    notice_thaw(k, k->items);
+    for (struct convert_item *x = k->items; x < k->items + k->count; x++) {
+        if (x->is_frozen && x->result != 0)
+            plan_command(k, x, thaw_command(x->image));
+    }
+    image_io_together(&k->io, k->steps, k->count);
+    for (struct convert_item *x = k->items; x < k->items + k->count; x++) {
+        struct image_step *s = step_of(k, x);
+        if (s->kind != IMAGE_STEP_NONE && s->result.code != -ENOENT &&
+            image_step_check(s, &not_thawed) < 0) {
+            x->problem = x->result > 0 ? not_thawed : x->problem;
+            x->result = -1;
+            problem_why(&x->problem,
+                        "the image may be read-only until the conversion is resumed or cancelled");
+        }
+        s->kind = IMAGE_STEP_NONE;
+    }
+}
+
+void convert_batch(struct convert *k)
+{
+    const bool gives_up = k->io.gives_up;
+
     k->from.retire = on_read;
     k->from.arg = k;
-    /* An image may be in use for weeks, so a background run copies it again only once it is
-     * idle. */
-    int result = k->is_unattended && was_copied_once(k) ? convert_query_in_use(k, p) : 0;
-    if (result == 0)
-        result = catch_up(k, p);
-    if (result == 0)
-        result = freeze_if_unused(k, p);
-    if (result != 0)
-        return result;
-    k->io.gives_up = true; /* else the image stays read-only for as long as the new pool is down */
-    result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
+    /* An image may be in use for weeks, so a background run copies it again only once it is idle. */
+    if (k->is_unattended)
+        leave_those_in_use(k, true);
+    catch_up(k);
+    freeze_unused(k);
+    k->io.gives_up = true; /* else the images stay read-only for as long as the new pool is down */
+    switch_frozen(k);
     k->io.gives_up = gives_up;
-    if (result != 0 && was_thawed(k)) {
-        MARK(volume_was_thawed_before_it_moved);
-        if (result < 0)
-            str_copy(k->why_left, sizeof(k->why_left), p->message);
-        problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
-                    "the volume did not move within %d s, and its clients have resumed",
-                    CONVERT_HOLD_S);
-        problem_why(p, "%s", k->why_left);
-        problem_action(p, "run the command again when its write load is lower");
-        return -1;
-    }
-    if (result != 0 && convert_thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
-        *p = result > 0 ? not_thawed : *p;
-        problem_why(p, "the image may be read-only until the conversion is resumed or cancelled");
-        return -1;
-    }
-    return result;
+    thaw_unmoved(k);
 }

@@ -329,17 +329,23 @@ struct converted *converted_create(struct run *r)
     return c;
 }
 
+/* The image in use stands between two idle ones, so that conversions move it in a batch. */
 bool converted_setup(struct converted *c, uint32_t pool)
 {
-    const struct meta_command image = {
-        .kind = META_IMAGE_CREATE,
-        .image_create = {.name = CONVERTED_IMAGE, .size = SIZE, .pool = pool}};
+    static const char *const names[] = {"idle-before", CONVERTED_IMAGE, "idle-after"};
     struct meta_result result;
 
     if (c == NULL)
         return true;
-    c->is_set_up = cluster_command(&c->run->cluster, 0, &image, &result);
-    return c->is_set_up;
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        const struct meta_command image = {
+            .kind = META_IMAGE_CREATE,
+            .image_create = {.name = names[i], .size = SIZE, .pool = pool}};
+        if (!cluster_command(&c->run->cluster, 0, &image, &result))
+            return false;
+    }
+    c->is_set_up = true;
+    return true;
 }
 
 void converted_free(struct converted *c)
