@@ -5,6 +5,7 @@
  *
  * mb creates the bucket. put writes at most KEYS objects. get and overwrite pick among them at random;
  * insert writes a new object beside a random one of them each time. OPERATION=MOST stops after so many.
+ * head is a get without data. signed is a put with the SHA-256 of its body, which has no stamps.
  * list reads 1,000 from a random start.
  * Keys are scattered, except under the prefix `serial`.
  * Access keys come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp,
@@ -37,10 +38,10 @@ enum {
 };
 
 static struct {
-    enum { MAKE_BUCKET = 'm', PUT = 'p', GET = 'g', LIST = 'l' } op;
-    bool is_random, is_serial, inserts;
+    enum { MAKE_BUCKET = 'm', PUT = 'p', GET = 'g', HEAD = 'h', LIST = 'l' } op;
+    bool is_random, is_serial, is_signed, inserts;
     const char *bucket, *prefix, *access;
-    char date[20], scope[64];
+    char date[20], scope[64], payload[65];
     uint8_t key[32];
     uint16_t ports[PORTS_MAX];
     uint64_t ports_count, size, keys, most;
@@ -85,8 +86,9 @@ static void mac(const void *key, size_t len, const char *text, uint8_t out[32])
 
 static void send_head(int fd, unsigned port, uint64_t id, uint64_t len)
 {
-    const char *method = load.op == PUT || load.op == MAKE_BUCKET ? "PUT" : "GET";
-    char key[128] = "", query[192] = "", headers[160], text[1024], hex[65];
+    const char *reads = load.op == HEAD ? "HEAD" : "GET";
+    const char *method = load.op == PUT || load.op == MAKE_BUCKET ? "PUT" : reads;
+    char key[128] = "", query[192] = "", headers[192], text[1024], hex[65];
     uint8_t digest[32];
 
     if (load.op == LIST) /* in the first half, so that the page is full */
@@ -97,17 +99,16 @@ static void send_head(int fd, unsigned port, uint64_t id, uint64_t len)
     else if (load.op != MAKE_BUCKET)
         snprintf(key, sizeof(key), "/%s/%016" PRIx64, load.prefix, id);
     snprintf(text, sizeof(text),
-             "%s\n/"
-             "%s%s\n%s\nhost:127.0.0.1:%u\nx-amz-content-sha256:UNSIGNED-PAYLOAD\nx-amz-date:%"
-             "s\n\n" SIGNED "\nUNSIGNED-PAYLOAD",
-             method, load.bucket, key, query, port, load.date);
+             "%s\n/%s%s\n%s\nhost:127.0.0.1:%u\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n" SIGNED
+             "\n%s",
+             method, load.bucket, key, query, port, load.payload, load.date, load.payload);
     check(gnutls_hash_fast(GNUTLS_DIG_SHA256, text, strlen(text), digest) == 0);
     hex_encode(digest, sizeof(digest), hex, sizeof(hex));
     snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", load.date, load.scope, hex);
     mac(load.key, sizeof(load.key), text, digest);
     hex_encode(digest, sizeof(digest), hex, sizeof(hex));
     snprintf(headers, sizeof(headers),
-             "Host: 127.0.0.1:%u\r\nx-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s", port,
+             "Host: 127.0.0.1:%u\r\nx-amz-content-sha256: %s\r\nx-amz-date: %s", port, load.payload,
              load.date);
     snprintf(text, sizeof(text),
              "%s /%s%s?%s HTTP/1.1\r\n%s\r\nContent-Length: %" PRIu64
@@ -136,7 +137,9 @@ static void read_answer(int fd, uint64_t id, char *in)
     const char *header = strcasestr(in, "\ncontent-length:");
     require(strncmp(in, "HTTP/1.1 200", strlen("HTTP/1.1 200")) == 0 && header != NULL, in);
     const uint64_t len = strtoull(strchr(header, ':') + 1, NULL, 10);
-    require(load.op != GET || len == load.size, "wrong size");
+    require((load.op != GET && load.op != HEAD) || len == load.size, "wrong size");
+    if (load.op == HEAD)
+        return;
     body += strlen("\r\n\r\n");
     got -= (size_t)(body - in);
     for (uint64_t at = 0;; body = in, got = receive(fd, in, BUFFER / 4)) {
@@ -160,14 +163,35 @@ static int connect_to(uint16_t port)
     return fd;
 }
 
+/* A body repeats these bytes. */
+static void fill(char out[BUFFER], uint64_t len)
+{
+    for (uint64_t at = 0; at < BUFFER && at < len; at += sizeof(at))
+        put_u64(out + at, mix(at));
+}
+
+static void hash_payload(void)
+{
+    char *out = mem_zalloc(BUFFER);
+    uint8_t digest[32];
+    gnutls_hash_hd_t hash;
+
+    fill(out, load.size);
+    check(gnutls_hash_init(&hash, GNUTLS_DIG_SHA256) == 0);
+    for (uint64_t at = 0; at < load.size; at += BUFFER)
+        check(gnutls_hash(hash, out, load.size - at < BUFFER ? load.size - at : BUFFER) == 0);
+    gnutls_hash_deinit(hash, digest);
+    hex_encode(digest, sizeof(digest), load.payload, sizeof(load.payload));
+    free(out);
+}
+
 static void *work(void *unused)
 {
     char *out = mem_zalloc(BUFFER), *in = mem_zalloc(BUFFER + 1);
     const uint64_t len = load.op == PUT ? load.size : 0, seed = mix((uint64_t)getpid());
     int fds[PORTS_MAX] = {0};
 
-    for (uint64_t at = 0; at < BUFFER && at < len; at += sizeof(at))
-        put_u64(out + at, mix(at));
+    fill(out, len);
     for (uint64_t n;
          seconds() < load.end && (n = load.next++) < load.most && (n < load.keys || load.is_random);
          load.done++) {
@@ -177,7 +201,7 @@ static void *work(void *unused)
         send_head(fds[node], load.ports[node], id, len);
         for (uint64_t at = 0; at < len; at += BUFFER) {
             const size_t piece = len - at < BUFFER ? len - at : BUFFER;
-            for (size_t s = 0; s < piece; s += STAMP_EVERY)
+            for (size_t s = 0; s < piece && !load.is_signed; s += STAMP_EVERY)
                 put_u64(out + s, id + at + s);
             require(send(fds[node], out, piece, 0) == (ssize_t)piece, "send");
         }
@@ -210,26 +234,30 @@ int main(int argc, char **argv)
     uint64_t count = 0;
 
     load.access = getenv("AWS_ACCESS_KEY_ID");
-    require(argc > FIRST_PORT_ARG && argc <= FIRST_PORT_ARG + PORTS_MAX && secret != NULL &&
-                load.access != NULL && str_to_u64(argv[4], &load.size) &&
-                str_to_u64(argv[5], &count) && count <= CONNECTIONS_MAX &&
-                str_to_u64(argv[7], &load.keys),
-            "usage: mb|put|insert|overwrite|get|list[=MOST] BUCKET PREFIX SIZE CONNECTIONS "
-            "SECONDS KEYS PORT...");
+    require(
+        argc > FIRST_PORT_ARG && argc <= FIRST_PORT_ARG + PORTS_MAX && secret != NULL &&
+            load.access != NULL && str_to_u64(argv[4], &load.size) && str_to_u64(argv[5], &count) &&
+            count <= CONNECTIONS_MAX && str_to_u64(argv[7], &load.keys),
+        "usage: mb|put|signed|insert|overwrite|get|head|list[=MOST] BUCKET PREFIX SIZE CONNECTIONS "
+        "SECONDS KEYS PORT...");
     char *most = argv[1];
     strsep(&most, "=");
     load.most = UINT64_MAX;
     require(most == NULL || str_to_u64(most, &load.most), "OPERATION=MOST");
     load.inserts = strcmp(argv[1], "insert") == 0;
     const bool overwrites = load.inserts || strcmp(argv[1], "overwrite") == 0;
-    load.op = overwrites ? PUT : (unsigned char)argv[1][0];
-    load.is_random = overwrites || load.op == GET || load.op == LIST;
+    load.is_signed = strcmp(argv[1], "signed") == 0;
+    load.op = overwrites || load.is_signed ? PUT : (unsigned char)argv[1][0];
+    load.is_random = overwrites || load.op == GET || load.op == HEAD || load.op == LIST;
     load.is_serial = strcmp(argv[3], "serial") == 0;
     load.bucket = argv[2];
     load.prefix = argv[3];
     for (int i = FIRST_PORT_ARG; i < argc; i++)
         load.ports[load.ports_count++] = (uint16_t)strtoul(argv[i], NULL, 10);
     derive_key(secret);
+    str_copy(load.payload, sizeof(load.payload), "UNSIGNED-PAYLOAD");
+    if (load.is_signed)
+        hash_payload();
     const double start = seconds();
     load.end = start + strtod(argv[6], NULL);
     for (uint64_t i = 0; i < count; i++)

@@ -1,6 +1,7 @@
 """S3 rates of Skerry and of MinIO (from PATH), each as three processes with 2+1 erasure coding on one file system.
 
-The systems take turns in each row; medians are shown.
+The systems take turns in each row; medians are shown. CPU is the time of all three processes for each request.
+SIGNED is a PUT whose signature covers its body.
 """
 
 import argparse
@@ -16,8 +17,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Callable
 
-ROWS = [(op, size, connections) for size, connections in ((4096, 1), (4096, 32), (1 << 20, 8), (32 << 20, 2))
-        for op in ("put", "get")] + [("list", 0, 1)]
+ROWS = [(op, 4096, connections) for connections in (1, 32) for op in ("put", "get", "head")]
+ROWS += [(op, size, connections) for size, connections in ((1 << 20, 8), (32 << 20, 2)) for op in ("put", "get")]
+ROWS += [("signed", 32 << 20, 1), ("list", 0, 1)]
 
 
 @dataclass
@@ -29,6 +31,7 @@ class Server:
     filled: int = 2500
     written: int = 0
     nodes: list[dict[str, Any]] = field(default_factory=list)
+    pids: list[int] = field(default_factory=list)
 
     def cli(self, command: str) -> Any:
         argv = [ARGS.build / "skerry", "--admin", self.nodes[0]["admin"], "-o", "json", *command.split()]
@@ -45,14 +48,24 @@ class Server:
         count, seconds = subprocess.check_output([program, *map(str, [*words, *self.ports])], env=keys).split()
         return int(count), float(seconds)
 
-    def rate(self, turn: int, op: str, size: int, connections: int) -> float:
+    def cpu_seconds(self) -> float:
+        # Linux names a process's CPU clock so (clock_getcpuclockid). It includes the threads that have ended.
+        return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids)
+
+    def measure(self, turn: int, op: str, size: int, connections: int) -> tuple[float, float]:
+        """Requests a second, and microseconds of CPU for each."""
+        writes = op in ("put", "signed")
         if op == "list":
             bucket, prefix, keys = "filled", "serial", self.filled
         else:
-            bucket, prefix, keys = "bench", f"{turn}-{size}-{connections}", 10**9 if op == "put" else self.written
-        self.written, seconds = self.load(op, bucket, prefix, size, connections, ARGS.seconds, keys)
+            bucket, prefix, keys = "bench", f"{turn}-{size}-{connections}", 10**9 if writes else self.written
+        before = self.cpu_seconds()
+        count, seconds = self.load(op, bucket, prefix, size, connections, ARGS.seconds, keys)
+        used = self.cpu_seconds() - before
+        if writes:
+            self.written = count
         time.sleep(0.1)
-        return self.written / seconds
+        return count / seconds, used * 1e6 / count
 
 
 def retry(action: Callable[[], Any]) -> Any:
@@ -64,17 +77,19 @@ def retry(action: Callable[[], Any]) -> Any:
     return action()
 
 
-def spawn(stack: ExitStack, argv: list[Any], **env: str) -> None:
+def spawn(stack: ExitStack, argv: list[Any], **env: str) -> int:
     process = subprocess.Popen(argv, env=os.environ | env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     stack.callback(process.wait)
     stack.callback(process.terminate)
+    return process.pid
 
 
-def start_skerry(stack: ExitStack, home: Path) -> Server:
-    spawn(stack, [ARGS.build / "skerry", "demo", "--dir", home, "--size", "8G"])
+def start_skerry(stack: ExitStack, program: Path, home: Path) -> Server:
+    spawn(stack, [program, "demo", "--dir", home, "--size", ARGS.disk])
     demo = retry(lambda: json.loads((home / "demo.json").read_text()))
     ports = [int(node["s3"].rsplit(":", 1)[1]) for node in demo["nodes"]]
     server = Server(home.name, ports, demo["s3_key"], demo["s3_secret"], nodes=demo["nodes"])
+    server.pids = [node["pid"] for node in server.nodes]
     to_ec = "volume delete s3 --yes", "pool create ec --ec 2+1", "volume create s3 --buckets --pool ec"
     for command in () if ARGS.replicas else to_ec:
         server.cli(command)
@@ -85,28 +100,33 @@ def start_minio(stack: ExitStack, home: Path) -> Server:
     server = Server("MinIO", [9100, 9101, 9102], "bench", os.urandom(16).hex())
     drives = [f"http://192.0.2.1:{port}{home}/{port}" for port in server.ports]
     for port in server.ports:
-        spawn(stack, ["minio", "server", "--quiet", "--address", f":{port}", *drives], HOME=str(home), MINIO_CI_CD="1",
-              MINIO_ROOT_USER=server.access, MINIO_ROOT_PASSWORD=server.secret, MINIO_UPDATE="off", MINIO_BROWSER="off")
+        server.pids.append(spawn(
+            stack, ["minio", "server", "--quiet", "--address", f":{port}", *drives], HOME=str(home), MINIO_CI_CD="1",
+            MINIO_ROOT_USER=server.access, MINIO_ROOT_PASSWORD=server.secret, MINIO_UPDATE="off", MINIO_BROWSER="off"))
     return server
 
 
 def compare(stack: ExitStack, home: Path) -> None:
-    servers = [start_minio(stack, home), start_skerry(stack, home / "Skerry")]
+    other = start_skerry(stack, ARGS.baseline, home / "baseline") if ARGS.baseline else start_minio(stack, home)
+    servers = [other, start_skerry(stack, ARGS.build / "skerry", home / "Skerry")]
     for server in servers:
         server.fill()
-    measure(servers, [row for row in ROWS if row[1] >= ARGS.min_size])
+    measure(servers, [row for row in ROWS if ARGS.min_size <= row[1] <= ARGS.max_size])
 
 
 def measure(servers: list[Server], rows: list[tuple[str, int, int]]) -> None:
-    rates = defaultdict(list)
+    figures = defaultdict(list)
     for turn in range(ARGS.rounds):
         for row in rows:
             for server in servers[::-1] if turn % 2 else servers:
-                rates[row, server.name].append(server.rate(turn, *row))
-    print(f"| request | bytes | in flight | {servers[0].name}, per second | {servers[1].name} | ratio |\n|---|---|---|---|---|---|")
+                figures[row, server.name].append(server.measure(turn, *row))
+    first, second = (server.name for server in servers)
+    print(f"| request | bytes | in flight | {first}, per second | {second} | ratio | {first}, CPU µs | {second} | ratio |")
+    print("|---" * 9 + "|")
     for row in rows:
-        first, second = (statistics.median(rates[row, server.name]) for server in servers)
-        print(f"| {row[0].upper()} | {row[1]:,} | {row[2]} | {first:,.1f} | {second:,.1f} | {second / first:.2f} |", flush=True)
+        (rate, cpu), (new_rate, new_cpu) = (map(statistics.median, zip(*figures[row, name])) for name in (first, second))
+        print(f"| {row[0].upper()} | {row[1]:,} | {row[2]} | {rate:,.1f} | {new_rate:,.1f} | {new_rate / rate:.2f} "
+              f"| {cpu:,.0f} | {new_cpu:,.0f} | {new_cpu / cpu:.2f} |", flush=True)
 
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -115,6 +135,9 @@ parser.add_argument("--rounds", type=int, default=3)
 parser.add_argument("--seconds", type=float, default=1.5, help="for each measurement")
 parser.add_argument("--replicas", action="store_true", help="give Skerry three replicas")
 parser.add_argument("--min-size", type=int, default=0, help="skip the rows with smaller objects")
+parser.add_argument("--max-size", type=int, default=1 << 40, help="skip the rows with larger objects")
+parser.add_argument("--baseline", type=Path, metavar="SKERRY", help="another skerry program, in place of MinIO")
+parser.add_argument("--disk", default="8G", help="the size of each of Skerry's disks")
 ARGS = parser.parse_args()
 with tempfile.TemporaryDirectory() as folder, ExitStack() as processes:
     compare(processes, Path(folder))
