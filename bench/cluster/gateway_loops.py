@@ -7,7 +7,7 @@ Each argument gets a demo of three nodes with files in memory, and four loops un
 that setting ignore it. Sixteen clients use a node that does not own their volume. The demos take turns, ROUNDS times.
 The last build needs bench_gw_s3_load. Busy polling is off, since it would count as work.
 
-Prints medians: microseconds of CPU per operation in the gateway (its loops and HTTP workers) and in all nodes, their
+Prints medians: microseconds of CPU per operation in the gateway (its loops, and S3's threads as workers) and in all nodes, their
 ratio to the first argument's, the loops' context switches per operation, and the busiest loop's and worker's share of
 all loops and workers.
 """
@@ -128,7 +128,7 @@ def measure(demo: Demo, node: int, load: Callable[[], int]) -> list[float]:
     used = [(name, us - before[task][1], runs - before[task][2])
             for task, (name, us, runs) in thread_usage(demo.pids[node]).items() if task in before]
     loops = [us for name, us, _ in used if name.startswith("gateway")]
-    workers = [us for name, us, _ in used if name.startswith(("MHD", "s3."))]
+    workers = [us for name, us, _ in used if name.startswith(("MHD", "s3"))]
     loop_runs = sum(runs for name, _, runs in used if name.startswith("gateway"))
     return [(sum(loops) + sum(workers)) / operations, all_us / operations, loop_runs / operations, max(loops) / sum(loops),
             max(workers) / sum(workers) if sum(workers) > sum(loops) / 100 else 0]

@@ -92,6 +92,14 @@ void log_backlog_write(const char *line, uint32_t len)
     pthread_mutex_unlock(&backlog.mutex);
 }
 
+bool log_backlog_is_empty(void)
+{
+    pthread_mutex_lock(&backlog.mutex);
+    const bool is_empty = backlog.len == 0;
+    pthread_mutex_unlock(&backlog.mutex);
+    return is_empty;
+}
+
 void log_backlog_wait(void)
 {
     pthread_mutex_lock(&backlog.mutex);

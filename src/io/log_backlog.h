@@ -8,6 +8,7 @@
 #ifndef IO_LOG_BACKLOG_H
 #define IO_LOG_BACKLOG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum { LOG_BACKLOG_MAX = 8 << 20 };
@@ -18,7 +19,10 @@ int log_backlog_start(void);
 /* At most PIPE_BUF bytes, so that it is one write(), which a writable stderr takes at once. */
 void log_backlog_write(const char *line, uint32_t len);
 
-/* Waits until the backlog is empty: before an exit, or to slow down a source of many lines. */
+/* A source of many lines should pause until it is. */
+bool log_backlog_is_empty(void);
+
+/* Waits until the backlog is empty, as before an exit. */
 void log_backlog_wait(void);
 
 #endif /* IO_LOG_BACKLOG_H */

@@ -3,8 +3,9 @@
  *
  *   main       starts and stops everything, one step after the other; in between waits for signals
  *   control    acceptor, control net, meta (and raft), requests of the admin API, the table of OSDs
- *   gateways   up to 16 threads: each a client, its net, and a share of the images, NFS hosts and
- *              S3 requests; the first also listens
+ *   gateways   up to 16 threads: each a client, its net, and a share of the images and NFS hosts;
+ *              the first also listens
+ *   s3         up to 16 threads: each a client, its net, and a share of the S3 connections
  *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
  *              client of its own; the first also takes the requests for all
  *   disks      one thread or several (disks/loop_plan.h): each some OSDs and their nets
@@ -207,10 +208,20 @@ struct gateway {
     struct gw_buffers nvme_buffers; /* only if there are none of NBD to share */
     struct nfs_volumes_backend nfs_backend;
     struct nfs_server *nfs; /* NULL: --nfs off */
-    struct s3_volumes_backend s3_backend;
-    struct s3_server *s3; /* only the first loop names it, though it uses all; NULL: --s3 off */
+    struct s3_server
+        *s3; /* only the first loop names it, and it runs on those of S3; NULL: --s3 off */
     struct map_feed settings;
     const struct map *map; /* that it was told last; may be NULL */
+};
+
+/* A loop of the S3 gateway. */
+struct node_s3_loop {
+    struct node *node;
+    struct node_thread thread;
+    char name[16]; /* "s3", "s3.1" */
+    struct client_net client;
+    struct volumes *volume_calls;
+    struct s3_volumes_backend backend;
 };
 
 /* A loop of the volumes that this node owns. */
@@ -305,6 +316,9 @@ struct node {
     struct list snapshots; /* struct snapshot_job of snapshot.c */
     struct list usages;    /* struct usage_job of usage.c */
     struct list blanks;    /* struct blank_job of blank.c */
+
+    struct node_s3_loop *s3_loops;
+    uint32_t s3_loops_count; /* 0: --s3 off */
 
     struct volumes_loop volumes[OWNERS_LOOPS_MAX];
     uint32_t volumes_count;
@@ -571,6 +585,10 @@ void node_control_free(struct node *n);
 
 /* Of a loop that is only a client. No other loop of the cluster has it, if `number` is unique in the node. */
 net_endpoint node_client_endpoint(const struct node *n, uint32_t number);
+/* On `loop`: makes it such a client. -errno */
+int node_client_open(struct node *n, struct loop *loop, uint32_t number,
+                     const struct relay_config *relays, struct client_net *client,
+                     struct volumes **volume_calls);
 int node_gateways_start_threads(struct node *n); /* -errno */
 int node_gateway_start(struct node *n, struct problem *p);
 /* Where hosts that are given no port look for the target at `nvme`. Port 0: nowhere. On any thread. */
@@ -583,6 +601,16 @@ void node_gateway_free(struct node *n);
 void node_gateways_destroy_threads(struct node *n);
 /* Calls of all gateways to `peer` go to its net `to` without a socket. */
 void node_gateways_link(struct node *n, net_endpoint peer, struct net *to);
+
+/* ---- s3.c: for gateway.c ---- */
+
+int node_s3_start_threads(struct node *n);                                    /* -errno */
+int node_s3_start_clients(struct node *n, const struct relay_config *relays); /* -errno */
+int node_s3_listen(struct node *n, struct s3_server **out);                   /* -errno */
+void node_s3_link(struct node *n, net_endpoint peer, struct net *to);
+void node_s3_end_threads(struct node *n);
+void node_s3_free(struct node *n); /* after the server */
+void node_s3_destroy_threads(struct node *n);
 
 /* ---- volume.c: on a plain thread ---- */
 

@@ -10,7 +10,7 @@
 #include "base/metric.h"
 #include "io/survey.h"
 
-enum { METRICS_SOURCES_MAX = 84 };
+enum { METRICS_SOURCES_MAX = 100 };
 
 /* A loop that has figures. */
 struct metrics_source {

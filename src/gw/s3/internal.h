@@ -1,9 +1,9 @@
 /*
  * What the files of the S3 gateway share. README.md says what each of them decides.
  *
- * A request belongs to the thread of its connection. What it cannot do there (ask the owner of the
- * buckets, move bytes, wait for memory) its loop does for it, while the connection is asleep. When
- * it is woken, it checks again whether what it waits for has happened: s3_sleep().
+ * A request belongs to the loop of its connection, and so does every function that takes one. While
+ * it waits for the owner of the buckets, for bytes or for memory, the connection is asleep. When it is
+ * woken, it checks again whether what it waits for has happened: s3_sleep().
  */
 
 #ifndef GW_S3_INTERNAL_H
@@ -76,7 +76,7 @@ struct s3_op {
     enum s3_step (*admit)(struct s3_request *r);
     /* The body is here. S3_GO_ON: s3_answer_...() was called. */
     enum s3_step (*run)(struct s3_request *r);
-    /* On the loop, when nothing is under way: r->more goes. NULL: there is none. */
+    /* When nothing is under way: r->more goes. NULL: there is none. */
     void (*end)(struct s3_request *r);
 };
 
@@ -103,8 +103,8 @@ struct s3_piece {
     struct s3_request *request;
     uint8_t *buf;             /* NULL: there is no such piece now */
     struct s3_charge charge;  /* for it, unless it is the request's own */
-    _Atomic bool is_moving;   /* it is the loop's */
-    bool is_in_doubt;         /* the loop's: it waits for the pin's renewal */
+    bool is_moving;           /* until s3_piece_is_done() */
+    bool is_in_doubt;         /* it waits for the pin's renewal */
     uint64_t content, offset; /* where the backend has it */
     uint64_t nonce;           /* reads: of its segment */
     uint64_t named_ms;        /* reads: when the owner was asked where that is */
@@ -113,12 +113,30 @@ struct s3_piece {
     uint32_t room, len, at;   /* bytes of buf; in it; that were sent */
     uint64_t blocks;          /* writes: bit n: the n-th 4 KiB are to be written */
     int result;
-    struct loop_msg msg;
     struct loop_timer timer;
     struct volume_io io;
 };
 
 static_assert(S3_BUFFER_SIZE / 4096 <= 64, "");
+
+/* The changes with some URL paths that wait for their tickets. */
+struct s3_path {
+    struct s3_carrier *at; /* the loop that draws them */
+    uint32_t count;
+};
+
+/* A ticket on its way (draw.c). */
+struct s3_draw {
+    struct s3_path *path;  /* NULL: its order does not matter */
+    struct s3_carrier *at; /* NULL: none was drawn yet */
+    void (*done)(struct s3_request *r);
+    uint32_t away; /* of the two messages */
+    bool is_cancelled;
+    /* These belong to `at` meanwhile. */
+    struct loop_msg msg, cancel_msg;
+    struct s3_ticket ticket;
+    bool is_with_backend;
+};
 
 struct s3_request {
     struct s3_server *server;
@@ -144,13 +162,13 @@ struct s3_request {
     unsigned status;
     struct MHD_Response *response;
 
-    /* Between the thread of its connection and the loop. */
-    _Atomic bool is_asleep;
-    _Atomic uint32_t events; /* how often something happened */
-    uint32_t events_seen;    /* before it was looked whether there is a reason to sleep */
-    _Atomic uint32_t busy;   /* what the loop does for it */
-    _Atomic bool is_asking, own_is_taken;
-    struct loop_msg msg, gone_msg;
+    /* What it waits for. */
+    bool is_asleep;
+    uint32_t events;      /* how often something happened */
+    uint32_t events_seen; /* before it was looked whether there is a reason to sleep */
+    uint32_t busy;        /* what is under way for it */
+    bool is_asking, own_is_taken;
+    struct loop_timer log_timer; /* audit.c */
     uint64_t started_ns;
     bool is_gone;
     bool is_abandoned; /* its client has left while it waited */
@@ -159,7 +177,7 @@ struct s3_request {
         uint32_t events;  /* at the last look */
         bool is_seen;
     } watch;
-    struct s3_meta *cors_meta; /* the loop's, like the next four */
+    struct s3_meta *cors_meta;
     struct account *room;
     struct s3_charge slot;
     uint64_t slot_volume;
@@ -174,7 +192,7 @@ struct s3_request {
     uint32_t many_count, many_left;
     uint8_t *reply_room;
 
-    /* change.c. All but heard_ms and suspended_ms is the loop's. */
+    /* change.c */
     struct {
         uint64_t heard_ms;     /* when the client last sent something */
         uint64_t drawn_ms;     /* when the ticket came */
@@ -182,8 +200,9 @@ struct s3_request {
         uint64_t suspended_ms; /* s3_suspended_ms() when the request came */
         bool is_drawing;
         void (*send)(struct s3_request *r); /* what waits for the ticket */
-        struct s3_ticket ticket;
+        struct s3_ticket ticket;            /* the last one that came */
     } change;
+    struct s3_draw draw;
 
     /* What comes in. */
     struct s3_body {
@@ -255,7 +274,7 @@ struct s3_request {
         uint32_t epoch;
         struct s3_renewal *renewal; /* that is under way; else the timer runs */
         struct loop_timer timer;
-    } pin; /* pin.c; the loop's */
+    } pin; /* pin.c */
     struct s3_search {
         struct slice bucket;
         uint32_t next, rounds; /* through key.volumes */
@@ -267,7 +286,7 @@ struct s3_request {
     struct s3_piece pieces[S3_DEPTH_MAX];
 
     /* What is not zero at first. */
-    _Atomic bool is_taken; /* all before is in order: it may be woken */
+    bool is_taken; /* from the pool */
     struct s3_key key;
     struct s3_auth auth;
     struct s3_pairs headers;
@@ -281,8 +300,9 @@ struct s3_request {
     uint8_t bytes[BUCKET_INLINE_MAX]; /* content that goes into the row */
 };
 
-/* What one loop has for the requests that it carries. Only the pool and the atomics are used by other threads. */
+/* One loop, with its connections and requests. Other threads only post to it, and use the atomics. */
 struct s3_carrier {
+    struct s3_server *server;
     struct loop *loop;
     struct s3_backend *backend;
     struct s3_pool replies;
@@ -291,17 +311,16 @@ struct s3_carrier {
     struct loop_timer watch;
     struct list renewals; /* pin.c */
     struct list probes;   /* shard.c; the oldest first */
-    struct loop_msg look_msg;
-    _Atomic uint32_t waiting_count;
-    _Atomic bool look_is_posted;
-};
-
-/* A thread of libmicrohttpd, with the connections that it was given. */
-struct s3_worker {
-    struct s3_server *server;
-    struct s3_carrier *carrier;
-    struct MHD_Daemon *daemon;
+    struct task rooms_task;
+    uint32_t waiting_count; /* in `rooms` */
     _Atomic uint32_t connections;
+
+    /* pump.c */
+    struct MHD_Daemon *daemon;
+    struct loop_op news;
+    struct loop_timer timeout;
+    struct loop_msg pump_msg;
+    bool is_watching, is_pump_posted;
 };
 
 /* A listening socket, and the thread that accepts from it. */
@@ -316,13 +335,13 @@ struct s3_acceptor {
 struct s3_server {
     struct s3_server_config config;
     struct s3_carrier carriers[S3_LOOPS_MAX];
-    struct s3_worker workers[S3_WORKERS_MAX];
     struct s3_acceptor fixed, port;
     struct http_guests *guests;
     struct s3_farewell *farewell;
     uint64_t id;
     _Atomic uint64_t ids;
-    _Atomic bool is_stopping, is_closing;
+    _Atomic bool is_stopping;
+    bool is_closing;               /* the loops are dead */
     _Atomic bool has_minio_bucket; /* when minio.c last got an answer */
     _Atomic uint32_t connections;
     struct loop *stop_to; /* is set before stop_msg */
@@ -338,6 +357,12 @@ struct s3_server {
     pthread_mutex_t clients_lock;
     struct list clients; /* clients.h */
 
+    pthread_mutex_t arrivals_lock;
+    struct list arrivals; /* accept.c */
+
+    pthread_mutex_t paths_lock;
+    struct s3_path paths[1 << 12];
+
     pthread_mutex_t hints_lock;
     struct s3_hint {
         uint32_t volume;
@@ -346,19 +371,23 @@ struct s3_server {
 };
 
 /* front.c */
-struct MHD_Daemon *s3_front_open(struct s3_worker *w); /* NULL: no memory, thread or descriptor */
-uint64_t s3_clock_ms(void);                            /* the clock of loop_now() */
+struct MHD_Daemon *s3_front_open(struct s3_carrier *c); /* NULL: no memory or descriptor */
+uint64_t s3_clock_ms(void);                             /* the clock of loop_now() */
 uint64_t s3_suspended_ms(void); /* for how long this host was suspended since it started */
 void s3_sleep(struct s3_request *r);
 
-/* workers.c */
-int s3_workers_open(struct s3_server *s); /* -errno */
-void s3_workers_close(struct s3_server *s);
+/* pump.c */
+void s3_pump_init(struct s3_carrier *c);
+void s3_pump_soon(struct s3_carrier *c); /* libmicrohttpd has work that no socket shows */
+void s3_resume(struct s3_request *r);    /* its connection is suspended */
+
+/* accept.c */
+int s3_http_open(struct s3_server *s); /* -errno */
+void s3_http_close(struct s3_server *s);
 /* Returns 0 or -errno. The acceptor's `fd` stays the caller's. */
 int s3_acceptor_start(struct s3_acceptor *a, struct s3_server *s);
 void s3_acceptor_stop(struct s3_acceptor *a);
-void s3_worker_conn_gone(struct s3_worker *w);
-struct s3_carrier *s3_carrier_for(const struct s3_worker *w, const char *method, const char *uri);
+void s3_connection_is_gone(struct s3_carrier *c);
 
 /* account.c */
 void s3_accounts_init(struct s3_server *s);
@@ -368,7 +397,7 @@ struct account *s3_account_of(struct ledger *l, const struct s3_request *r, uint
 bool s3_charge(const struct s3_request *r, enum s3_resource what, uint64_t volume,
                struct s3_charge *charge);
 void s3_refund(struct s3_server *s, struct s3_charge *charge);
-/* On the loop: the request's slot counts for this volume from now on. False: it must be refused. */
+/* The request's slot counts for this volume from now on. False: it must be refused. */
 bool s3_charge_slot(struct s3_request *r, uint64_t volume);
 
 /* watch.c */
@@ -384,7 +413,7 @@ void s3_farewell_say(struct s3_farewell *f, int fd);
 
 /* carry.c */
 
-/* Something happened that r may wait for. From any thread. */
+/* Something happened that r may wait for. */
 void s3_wake(struct s3_request *r);
 /* The same question about many things at once; each has its own memory. As s3_ask(). */
 enum s3_step s3_ask_many(struct s3_request *r, struct s3_meta *metas, uint32_t count);
@@ -404,22 +433,22 @@ void s3_piece_put(struct s3_piece *piece);
 /* To or from where the piece says; is_moving until it is done. */
 void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind);
 void s3_piece_is_done(struct s3_piece *piece);
-void s3_request_leave(struct s3_request *r); /* the loop frees it when nothing is under way */
+void s3_request_leave(
+    struct s3_request *r); /* it is freed when nothing is under way, perhaps at once */
 void s3_request_free(struct s3_request *r);
 bool s3_room_stop_waiting(struct s3_request *r); /* false: it did not wait */
-void s3_carry_on_look(struct loop_msg *msg);
+void s3_rooms_step(struct task *task);
 void s3_stop_if_idle(struct s3_server *s);
 
-/* For change.c: to the loop; the question goes; it is answered here, with this status; the loop
- * has done with something that it counted in r->busy. */
-void s3_post(struct s3_request *r, void (*run)(struct loop_msg *msg));
-void s3_ask_start(struct s3_request *r);
+/* The request waits from now until s3_ask_is_done(), which may follow at once. */
+void s3_ask_begin(struct s3_request *r);
+void s3_ask_start(struct s3_request *r);  /* the question goes */
 void s3_many_start(struct s3_request *r); /* those of s3_ask_many() that are not done yet */
-void s3_ask_refuse(struct s3_request *r, int status);
-void s3_ask_is_done(struct s3_request *r); /* whatever s3_post() was for */
-void s3_request_let_go(struct s3_request *r);
+void s3_ask_refuse(struct s3_request *r, int status); /* it is answered here */
+void s3_ask_is_done(struct s3_request *r);
+void s3_request_let_go(struct s3_request *r); /* something that counted in r->busy is over */
 
-/* pin.c, on the loop */
+/* pin.c */
 void s3_pin_hold(const struct s3_piece *piece); /* before it is read */
 void s3_pin_verify(struct s3_piece *piece);     /* afterwards; leads to s3_piece_is_done() */
 void s3_pin_release(struct s3_request *r);
@@ -433,15 +462,21 @@ void s3_shard_close(struct s3_carrier *c); /* its loop is dead */
 /* True: by its reply, the question has to go to m->volume. */
 bool s3_shard_follow(struct s3_server *s, uint64_t catalog, struct s3_meta *m);
 
+/* draw.c */
+struct s3_path *s3_path_of(struct s3_server *s, const char *method, const char *uri);
+/* For r->key.volume. done() finds it in r->draw.ticket, perhaps at once. */
+void s3_draw_start(struct s3_request *r, void (*done)(struct s3_request *r));
+void s3_draw_cancel(struct s3_request *r); /* before done(), which follows soon */
+
 /* change.c */
 
-void s3_change_begin(struct s3_request *r); /* on the loop: draws a ticket */
-/* On the loop: sends the question if it may go, when the ticket is here. */
+void s3_change_begin(struct s3_request *r); /* draws a ticket */
+/* Sends the question if it may go, when the ticket is here. */
 void s3_change_start(struct s3_request *r, void (*send)(struct s3_request *r));
 uint64_t s3_change_ticket(const struct s3_request *r);
 /* True: the owner could not tell whether the change is late; it is asked again, wait. */
 bool s3_change_again(struct s3_request *r);
-bool s3_client_has_closed(const struct s3_request *r); /* on any thread */
+bool s3_client_has_closed(const struct s3_request *r);
 /* When the client's host last said that the connection is still there; 0: nobody knows. */
 uint64_t s3_change_probed_ms(const struct s3_request *r);
 static inline bool s3_meta_is_busy(const struct s3_meta *m)
@@ -450,6 +485,7 @@ static inline bool s3_meta_is_busy(const struct s3_meta *m)
 }
 
 /* audit.c */
+bool s3_audit_must_wait(struct s3_request *r); /* for the log's reader. True: it will be woken */
 void s3_audit(const struct s3_request *r); /* once: when it is answered, or its client has left */
 void s3_audit_key(const struct s3_request *r, const struct s3_xml_key *k, enum s3_error error);
 

@@ -13,7 +13,6 @@
 #include "gw/s3/internal.h"
 
 enum {
-    WORKERS_DEFAULT = 4,
     CONNECTIONS_DEFAULT = 4096,
     REQUESTS_DEFAULT = 1024,
     POOL_MIN = 2,
@@ -28,7 +27,6 @@ static void set_default(uint32_t *value, uint32_t to)
 
 static void fill_in(struct s3_server_config *c)
 {
-    set_default(&c->workers, WORKERS_DEFAULT);
     set_default(&c->connections_max, CONNECTIONS_DEFAULT);
     set_default(&c->requests_max, REQUESTS_DEFAULT);
     if (c->memory_max == 0)
@@ -53,21 +51,24 @@ static int find_port(int fd, const struct loop_addr *listen, struct loop_addr *b
 
 /* An eighth of one loop's memory is for replies, which wait for no client. Each loop gets that much, or a few stalled
  * volumes would take all of its slots (S9). */
-static void carrier_init(struct s3_carrier *c, const struct s3_server_config *config,
-                         uint32_t index)
+static void carrier_init(struct s3_server *s, uint32_t index)
 {
+    struct s3_carrier *c = &s->carriers[index];
+    const struct s3_server_config *config = &s->config;
     const uint64_t most = gw_memory_default(1);
     const uint64_t memory = config->memory_max < most ? config->memory_max : most;
     const uint32_t replies = (uint32_t)(memory / 8 / S3_REPLY_SIZE);
 
+    c->server = s;
     c->loop = config->loops[index].loop;
     c->backend = config->loops[index].backend;
-    c->look_msg.run = s3_carry_on_look;
+    task_init(&c->rooms_task, s3_rooms_step);
     s3_pool_init(&c->replies, replies < POOL_MIN ? POOL_MIN : replies, S3_REPLY_SIZE, 4096);
     ledger_init(&c->rooms, c->replies.count);
     list_init(&c->probes);
     list_init(&c->renewals);
     s3_watch_init(c);
+    s3_pump_init(c);
 }
 
 static void carrier_deinit(struct s3_carrier *c)
@@ -83,17 +84,20 @@ static void server_init(struct s3_server *s)
     const struct s3_server_config *c = &s->config;
     const uint32_t buffers = (uint32_t)(c->memory_max / 8 * 7 / S3_BUFFER_SIZE);
 
-    check(c->loops_count > 0 && c->loops_count <= S3_LOOPS_MAX && c->workers <= S3_WORKERS_MAX);
+    check(c->loops_count > 0 && c->loops_count <= S3_LOOPS_MAX);
     check(gnutls_rnd(GNUTLS_RND_NONCE, &s->id, sizeof(s->id)) == 0);
     pthread_mutex_init(&s->status_lock, NULL);
     pthread_mutex_init(&s->hints_lock, NULL);
     pthread_mutex_init(&s->clients_lock, NULL);
+    pthread_mutex_init(&s->arrivals_lock, NULL);
+    pthread_mutex_init(&s->paths_lock, NULL);
     list_init(&s->clients);
+    list_init(&s->arrivals);
     s3_pool_init(&s->requests, c->requests_max, sizeof(struct s3_request), 4096);
     s3_pool_init(&s->buffers, buffers < POOL_MIN ? POOL_MIN : buffers, S3_BUFFER_SIZE, 4096);
     s3_accounts_init(s);
     for (uint32_t i = 0; i < c->loops_count; i++)
-        carrier_init(&s->carriers[i], c, i);
+        carrier_init(s, i);
 }
 
 static void server_free(struct s3_server *s)
@@ -103,6 +107,8 @@ static void server_free(struct s3_server *s)
     s3_accounts_deinit(s);
     s3_pool_deinit(&s->requests);
     s3_pool_deinit(&s->buffers);
+    pthread_mutex_destroy(&s->paths_lock);
+    pthread_mutex_destroy(&s->arrivals_lock);
     pthread_mutex_destroy(&s->clients_lock);
     pthread_mutex_destroy(&s->hints_lock);
     pthread_mutex_destroy(&s->status_lock);
@@ -124,7 +130,7 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
     server_init(s);
     error = find_port(fd, &config->listen, bound);
     if (error == 0)
-        error = s3_workers_open(s);
+        error = s3_http_open(s);
     if (error != 0) {
         server_free(s);
         return error;
@@ -162,29 +168,28 @@ void s3_server_stop(struct s3_server *s, struct loop *to, struct loop_msg *done_
     s3_stop_if_idle(s);
 }
 
-/* The loops are dead, so nobody wakes those who sleep; and libmicrohttpd ends with none asleep. Who
- * begins now sees that we close before he sleeps. */
+/* The loops are dead, so nobody wakes those who sleep; and libmicrohttpd ends with none asleep. */
 static void wake_all(struct s3_server *s)
 {
     for (uint32_t i = 0; i < s->requests.count; i++) {
         struct s3_request *r =
             (struct s3_request *)(s->requests.memory + i * s->requests.item_size);
-        if (atomic_load(&r->is_taken))
+        if (r->is_taken)
             s3_wake(r);
     }
 }
 
 void s3_server_close(struct s3_server *s)
 {
-    atomic_store(&s->is_closing, true);
+    s->is_closing = true;
     wake_all(s);
     if (s->port.server != NULL)
         s3_server_close_port(s);
-    s3_workers_close(s);
+    s3_http_close(s);
     for (uint32_t i = 0; i < s->requests.count; i++) {
         struct s3_request *r =
             (struct s3_request *)(s->requests.memory + i * s->requests.item_size);
-        if (atomic_load(&r->is_taken))
+        if (r->is_taken)
             s3_request_free(r);
     }
     server_free(s);

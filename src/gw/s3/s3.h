@@ -9,8 +9,8 @@
  * Limits: connections, requests under way, memory for the data of all of them together. A client
  * that is faster than the cluster is read no further; one that is silent for a minute is dropped.
  *
- * Threading: workers, which are libmicrohttpd's threads, read, hash, decide and answer; loops carry
- * requests to their backends and back. Any thread may make the calls of a server.
+ * Threading: a loop does all the work of its connections, TLS included, so give the server loops that
+ * serve no other protocol. Any thread may make the calls of a server.
  */
 
 #ifndef GW_S3_S3_H
@@ -146,7 +146,6 @@ struct s3_server_config {
     uint32_t loops_count;
     struct loop_addr listen;  /* port 0: any free one */
     const char *domains;      /* buckets are names below these, too; NULL: only paths */
-    uint32_t workers;         /* 0: 4. Best a multiple of loops_count */
     uint32_t connections_max; /* half of them for one address at most; 0: 4096 */
     uint32_t requests_max;    /* under way; 0: 1024. Others are told to slow down */
     uint64_t memory_max;      /* bytes of buffers; 0: gw_memory_default() */

@@ -17,9 +17,8 @@
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NBD_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NVME_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NFS_OTHERS_MAX, "");
-static_assert(NODE_GATEWAYS_MAX <= (int)S3_LOOPS_MAX, "");
 
-/* Up to four, one for each CPU. Beyond that, half of the CPUs are left to OSDs and HTTP workers, and a small container
+/* Up to four, one for each CPU. Beyond that, half of the CPUs are left to OSDs and S3, and a small container
  * on a large host gets no more loops than it has memory for. */
 static uint32_t gateways_wanted(void)
 {
@@ -45,25 +44,28 @@ int node_gateways_start_threads(struct node *n)
             return result;
         n->gateways_count++;
     }
-    return 0;
+    return node_s3_start_threads(n);
 }
 
 void node_gateways_end_threads(struct node *n)
 {
     for (uint32_t i = 0; i < n->gateways_count; i++)
         node_thread_stop(&n->gateways[i].thread);
+    node_s3_end_threads(n);
 }
 
 void node_gateways_destroy_threads(struct node *n)
 {
     for (uint32_t i = 0; i < n->gateways_count; i++)
         node_thread_destroy(&n->gateways[i].thread);
+    node_s3_destroy_threads(n);
 }
 
 void node_gateways_link(struct node *n, net_endpoint peer, struct net *to)
 {
     for (uint32_t i = 0; i < n->gateways_count; i++)
         node_link(&n->gateways[i].thread, n->gateways[i].client.net, peer, to);
+    node_s3_link(n, peer, to);
 }
 
 /* ---- Clients ---- */
@@ -72,6 +74,23 @@ net_endpoint node_client_endpoint(const struct node *n, uint32_t number)
 {
     return net_endpoint_make(NET_CLIENT, (uint64_t)number << 48 | (uint64_t)n->identity.node << 24 |
                                              (n->incarnation & 0xffffff));
+}
+
+int node_client_open(struct node *n, struct loop *loop, uint32_t number,
+                     const struct relay_config *relays, struct client_net *client,
+                     struct volumes **volume_calls)
+{
+    struct net_config net = {.loop = loop,
+                             .identity = n->net_identity,
+                             .self = node_client_endpoint(n, number),
+                             .incarnation = n->incarnation};
+    int result = client_net_open(client, &net, meta_access(n->meta), n->identity.node);
+    if (result < 0)
+        return result;
+    client_use_relays(client->client, relays);
+    struct volumes_config volumes = {
+        .loop = loop, .net = client->net, .client = client->client, .meta = meta_access(n->meta)};
+    return volumes_open(&volumes, volume_calls);
 }
 
 /* The gateway loops are each other's network loops, so a busy image needs no further threads. All
@@ -93,22 +112,11 @@ static int gateway_client_on_loop(void *arg)
 {
     struct gateway_opening *o = arg;
     struct gateway *g = o->gateway;
-    struct node *n = g->node;
-    struct net_config net = {.loop = g->thread.loop,
-                             .identity = n->net_identity,
-                             .self = node_client_endpoint(n, (uint32_t)(g - n->gateways)),
-                             .incarnation = n->incarnation};
-    int result = client_net_open(&g->client, &net, meta_access(n->meta), n->identity.node);
-    if (result < 0)
-        return result;
+
     o->relays.sibling = gateway_sibling;
     o->relays.arg = g;
-    client_use_relays(g->client.client, &o->relays);
-    struct volumes_config volumes = {.loop = g->thread.loop,
-                                     .net = g->client.net,
-                                     .client = g->client.client,
-                                     .meta = meta_access(n->meta)};
-    return volumes_open(&volumes, &g->volume_calls);
+    return node_client_open(g->node, g->thread.loop, (uint32_t)(g - g->node->gateways), &o->relays,
+                            &g->client, &g->volume_calls);
 }
 
 /* ---- Servers ---- */
@@ -289,35 +297,11 @@ static int gateway_start_portmapper(struct node *n, struct problem *p)
     return 0;
 }
 
-/* One for each CPU, since hashing an upload takes longer than carrying it. Each loop gets equally many. */
-static uint32_t gateway_s3_workers(const struct node *n)
-{
-    enum { WORKERS_MIN = 4, WORKERS_MAX = 32 };
-    const uint32_t wanted = MAX(WORKERS_MIN, MIN(loops_cpus_allowed(), WORKERS_MAX));
-
-    return n->conf.s3_workers != 0 ? n->conf.s3_workers : roundup(wanted, n->gateways_count);
-}
-
 static int gateway_s3_on_loop(void *arg)
 {
     struct gateway *first = arg;
-    struct node *n = first->node;
-    struct loop_addr bound;
-    struct s3_server_config s3 = {.loops_count = n->gateways_count,
-                                  .workers = gateway_s3_workers(n),
-                                  .listen = n->conf.s3,
-                                  .is_https = n->conf.s3_tls,
-                                  .is_private = n->conf.s3_private,
-                                  .domains = n->conf.s3_domains};
 
-    uuid_encode(n->identity.cluster, s3.cluster);
-    for (uint32_t i = 0; i < n->gateways_count; i++) {
-        struct gateway *g = &n->gateways[i];
-        s3_volumes_backend_init(&g->s3_backend, g->thread.loop, g->client.client, g->volume_calls,
-                                meta_access(n->meta), &n->rotation.keys);
-        s3.loops[i] = (struct s3_loop){g->thread.loop, &g->s3_backend.base};
-    }
-    return s3_server_create(&s3, &first->s3, &bound);
+    return node_s3_listen(first->node, &first->s3);
 }
 
 static int nbd_cannot_listen(struct node *n, int error, struct problem *p)
@@ -343,10 +327,10 @@ static int gateway_open_nbd_tls(struct node *n, struct problem *p)
 static int gateway_start_clients(struct node *n, struct problem *p)
 {
     struct gateway_opening o;
-    int result = 0;
 
     if (loops_choose_relays(&o.relays, p) < 0)
         return -1;
+    int result = node_s3_start_clients(n, &o.relays);
     o.relays.count = MIN(o.relays.count, n->gateways_count - 1);
     for (uint32_t i = 0; i < n->gateways_count && result == 0; i++) {
         o.gateway = &n->gateways[i];
@@ -481,10 +465,9 @@ void node_gateway_free(struct node *n)
             nvme_server_close(n->gateways[i].nvme);
     }
     nbd_tls_close(n->nbd_tls);
-    for (uint32_t i = 0; i < n->gateways_count; i++) {
+    for (uint32_t i = 0; i < n->gateways_count; i++)
         gateway_free(&n->gateways[i]);
-        s3_volumes_backend_deinit(&n->gateways[i].s3_backend);
-    }
+    node_s3_free(n);
     node_fences_free(n);
     node_snapshots_free(n);
     node_usages_free(n);

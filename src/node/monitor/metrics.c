@@ -238,6 +238,16 @@ static void gateway_read(void *arg, struct list *rows)
     usage_read(g->thread.loop, &g->client.net, 1, g->name, rows);
 }
 
+static void s3_loop_read(void *arg, struct list *rows)
+{
+    const struct node_s3_loop *l = arg;
+    struct client_status client;
+
+    client_status(l->client.client, &client);
+    metric_row_add(rows, &client_metrics, &client);
+    usage_read(l->thread.loop, &l->client.net, 1, l->name, rows);
+}
+
 static void volumes_read(void *arg, struct list *rows)
 {
     const struct volumes_loop *v = arg;
@@ -296,13 +306,16 @@ uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURC
     bool is_reported[DISK_LOOPS_MAX] = {false};
     uint32_t count = 0;
 
-    static_assert(1 + NODE_GATEWAYS_MAX + OWNERS_LOOPS_MAX + NODE_OSDS_MAX <=
+    static_assert(1 + NODE_GATEWAYS_MAX + S3_LOOPS_MAX + OWNERS_LOOPS_MAX + NODE_OSDS_MAX <=
                       (int)METRICS_SOURCES_MAX,
                   "all loops of a node");
     out[count++] = (struct metrics_source){n->control.loop, control_read, n};
     for (uint32_t i = 0; i < n->gateways_count; i++)
         out[count++] =
             (struct metrics_source){n->gateways[i].thread.loop, gateway_read, &n->gateways[i]};
+    for (uint32_t i = 0; i < n->s3_loops_count; i++)
+        out[count++] =
+            (struct metrics_source){n->s3_loops[i].thread.loop, s3_loop_read, &n->s3_loops[i]};
     for (uint32_t i = 0; i < n->volumes_count; i++)
         out[count++] =
             (struct metrics_source){n->volumes[i].thread.loop, volumes_read, &n->volumes[i]};

@@ -323,9 +323,21 @@ static int changed_on_gateway(void *arg)
 {
     const struct new_keys *k = arg;
 
-    s3_volumes_backend_set_keys(&k->gateway->s3_backend, k->keys);
     if (k->gateway->nvme != NULL)
         nvme_server_set_keys(k->gateway->nvme, k->keys);
+    return 0;
+}
+
+struct new_s3_keys {
+    struct node_s3_loop *loop;
+    const struct keys *keys;
+};
+
+static int changed_on_s3(void *arg)
+{
+    const struct new_s3_keys *k = arg;
+
+    s3_volumes_backend_set_keys(&k->loop->backend, k->keys);
     return 0;
 }
 
@@ -352,6 +364,9 @@ bool node_rotate(struct node *n)
         for (uint32_t i = 0; i < n->gateways_count; i++)
             node_thread_call(&n->gateways[i].thread, changed_on_gateway,
                              &(struct new_keys){&n->gateways[i], &l.keys});
+        for (uint32_t i = 0; i < n->s3_loops_count; i++)
+            node_thread_call(&n->s3_loops[i].thread, changed_on_s3,
+                             &(struct new_s3_keys){&n->s3_loops[i], &l.keys});
         for (uint32_t i = 0; i < n->volumes_count; i++)
             node_thread_call(&n->volumes[i].thread, changed_on_volumes,
                              &(struct new_volume_keys){&n->volumes[i], &l.keys});

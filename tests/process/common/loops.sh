@@ -14,13 +14,14 @@ metric() {
 }
 metric_is() { [ "$(metric "$1")" = "$2" ]; }
 
+# loop_seconds NAME: of the first loop
 loop_seconds() {
-    for loop in gateway gateway.{1..3}; do metric "skerry_loop_cpu_seconds_total{loop=\"$loop\"}"; done
+    for loop in "$1" "$1".{1..3}; do metric "skerry_loop_cpu_seconds_total{loop=\"$loop\"}"; done
 }
 
-# loops_shared_the_work BEFORE: what loop_seconds printed then. The bound is wide, because other tests share the CPUs.
+# loops_shared_the_work NAME BEFORE: what loop_seconds printed then. The bound is wide, because other tests share the CPUs.
 loops_shared_the_work() {
-    paste <(echo "$1") <(loop_seconds) | awk '
+    paste <(echo "$2") <(loop_seconds "$1") | awk '
         { used[NR] = $2 - $1; all += used[NR] }
         END {
             for (i = 1; i <= 4; i++) {

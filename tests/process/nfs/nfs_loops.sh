@@ -20,9 +20,9 @@ hosts=(python3 -B "$here/nfs_loops.py")
 story() { timeout 150 "${hosts[@]}" "$1" "$(of 0 nfs.port)" || fail "$1"; }
 is_empty() { metric_is skerry_nfs_connections 0 && metric_is skerry_nfs_memory_bytes 0; }
 
-before=$(loop_seconds)
+before=$(loop_seconds gateway)
 story writes
-loops_shared_the_work "$before"
+loops_shared_the_work gateway "$before"
 [ "$(metric 'skerry_nfs_calls_total{procedure="create"}')" = 17 ] || fail "the metrics do not add up"
 story sessions
 story locks

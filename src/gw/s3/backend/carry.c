@@ -4,17 +4,18 @@
 #include "gw/s3/internal.h"
 
 /*
- * The loop's side. A thread counts in r->busy what it posts; the loop counts it off when it is
- * done, and frees a request that its connection has left when nothing is under way any more.
+ * What a request has with the backend. All that is under way counts in r->busy, and a request that
+ * its connection has left is freed when nothing is any more.
  */
 
 enum { AGAIN_MS = 10 };
 
 void s3_wake(struct s3_request *r)
 {
-    atomic_fetch_add(&r->events, 1);
-    if (atomic_exchange(&r->is_asleep, false))
-        MHD_resume_connection(r->connection);
+    r->events++;
+    if (r->is_asleep)
+        s3_resume(r);
+    r->is_asleep = false;
 }
 
 /* ---- The end of a request ---- */
@@ -62,7 +63,7 @@ void s3_request_free(struct s3_request *r)
     explicit_bzero(&r->get.cipher, sizeof(r->get.cipher));
     if (r->op != NULL && r->op->end != NULL)
         r->op->end(r);
-    atomic_store(&r->is_taken, false);
+    r->is_taken = false;
     s3_reply_done(r);
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++)
         s3_piece_put(&r->pieces[i]);
@@ -83,7 +84,7 @@ static bool forget_content(struct s3_request *r)
     r->key.volume = r->put.volume;
     r->meta.changes = true;
     r->reply_is_large = false;
-    atomic_fetch_add(&r->busy, 1);
+    r->busy++;
     s3_ask_start(r);
     return true;
 }
@@ -92,7 +93,7 @@ static void free_if_left(struct s3_request *r)
 {
     struct s3_server *s = r->server;
 
-    if (!r->is_gone || atomic_load(&r->busy) > 0 || forget_content(r))
+    if (!r->is_gone || r->busy > 0 || forget_content(r))
         return;
     count(r);
     s3_request_free(r);
@@ -101,13 +102,13 @@ static void free_if_left(struct s3_request *r)
 
 void s3_request_let_go(struct s3_request *r)
 {
-    atomic_fetch_sub(&r->busy, 1);
+    r->busy--;
     free_if_left(r);
 }
 
 static void carried(struct s3_request *r)
 {
-    atomic_fetch_sub(&r->busy, 1);
+    r->busy--;
     s3_wake(r);
     free_if_left(r);
 }
@@ -117,39 +118,38 @@ bool s3_room_stop_waiting(struct s3_request *r)
     if (r->waiter.account == NULL)
         return false;
     ledger_stop_waiting(&r->waiter);
-    atomic_fetch_sub(&r->carrier->waiting_count, 1);
+    r->carrier->waiting_count--;
     return true;
-}
-
-static void leave_on_loop(struct loop_msg *msg)
-{
-    struct s3_request *r = container_of(msg, struct s3_request, gone_msg);
-
-    s3_pin_release(r);
-    r->is_gone = true;
-    list_remove(&r->watch.link);
-    if (s3_room_stop_waiting(r))
-        atomic_fetch_sub(&r->busy, 1);
-    if (atomic_fetch_add(&r->busy, 1) > 0)
-        s3_request_cancel(r);
-    s3_request_let_go(r);
 }
 
 void s3_request_leave(struct s3_request *r)
 {
-    r->gone_msg.run = leave_on_loop;
-    loop_post(r->carrier->loop, &r->gone_msg);
+    loop_timer_stop(r->carrier->loop, &r->log_timer);
+    s3_pin_release(r);
+    r->is_gone = true;
+    list_remove(&r->watch.link);
+    if (s3_room_stop_waiting(r))
+        r->busy--;
+    if (r->busy++ > 0)
+        s3_request_cancel(r);
+    s3_request_let_go(r);
 }
 
 /* ---- Questions ---- */
 
+void s3_ask_begin(struct s3_request *r)
+{
+    r->busy++;
+    r->is_asking = true;
+}
+
 void s3_ask_is_done(struct s3_request *r)
 {
-    atomic_store(&r->is_asking, false);
+    r->is_asking = false;
     carried(r);
 }
 
-static void ask_on_loop(struct loop_msg *msg);
+static void ask_bucket(struct s3_request *r);
 
 static bool follow(struct s3_request *r, struct s3_meta *m)
 {
@@ -171,7 +171,7 @@ static void ask_on_reply(struct s3_meta *m)
         return;
     }
     s3_reply_done(r);
-    ask_on_loop(&r->msg);
+    ask_bucket(r);
 }
 
 void s3_ask_start(struct s3_request *r)
@@ -221,11 +221,6 @@ void s3_many_start(struct s3_request *r)
     many_is_done(r);
 }
 
-static void many_on_loop(struct loop_msg *msg)
-{
-    s3_change_start(container_of(msg, struct s3_request, msg), s3_many_start);
-}
-
 void s3_ask_refuse(struct s3_request *r, int status)
 {
     if (r->many_count == 0) {
@@ -269,12 +264,9 @@ static void serve_waiting(struct s3_carrier *c)
     }
 }
 
-void s3_carry_on_look(struct loop_msg *msg)
+void s3_rooms_step(struct task *task)
 {
-    struct s3_carrier *c = container_of(msg, struct s3_carrier, look_msg);
-
-    atomic_store(&c->look_is_posted, false);
-    serve_waiting(c);
+    serve_waiting(container_of(task, struct s3_carrier, rooms_task));
 }
 
 void s3_reply_done(struct s3_request *r)
@@ -285,8 +277,8 @@ void s3_reply_done(struct s3_request *r)
         return;
     s3_pool_put(&c->replies, r->reply_room);
     r->reply_room = NULL;
-    if (atomic_load(&c->waiting_count) > 0 && !atomic_exchange(&c->look_is_posted, true))
-        loop_post(c->loop, &c->look_msg);
+    if (c->waiting_count > 0)
+        loop_wake(c->loop, &c->rooms_task);
 }
 
 /* ---- Memory for data ---- */
@@ -299,7 +291,8 @@ bool s3_piece_take(struct s3_piece *piece, bool wants_buffer)
         wants_buffer && s3_charge(r, S3_BUFFERS, r->key.volume, &piece->charge);
     piece->buf = gets_buffer ? s3_pool_get(&r->server->buffers) : NULL;
     piece->room = S3_BUFFER_SIZE;
-    if (piece->buf == NULL && !atomic_exchange(&r->own_is_taken, true)) {
+    if (piece->buf == NULL && !r->own_is_taken) {
+        r->own_is_taken = true;
         piece->buf = r->own;
         piece->room = S3_OWN_SIZE;
     }
@@ -313,13 +306,13 @@ void s3_piece_put(struct s3_piece *piece)
 
     piece->buf = NULL;
     if (buf == r->own)
-        atomic_store(&r->own_is_taken, false);
+        r->own_is_taken = false;
     else if (buf != NULL)
         s3_pool_put(&r->server->buffers, buf);
     s3_refund(r->server, &piece->charge);
 }
 
-/* ---- From a request's thread to its questions ---- */
+/* ---- From a request to its questions ---- */
 
 static void ask_volume(struct s3_request *r)
 {
@@ -335,27 +328,17 @@ static void ask_volume(struct s3_request *r)
         s3_ask_start(r);
         return;
     }
-    atomic_fetch_add(&r->carrier->waiting_count, 1);
+    r->carrier->waiting_count++;
     ledger_wait(&r->waiter, s3_account_of(&r->carrier->rooms, r, r->key.volume));
     serve_waiting(r->carrier);
 }
 
-static void ask_on_loop(struct loop_msg *msg)
+static void ask_bucket(struct s3_request *r)
 {
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
-
     if (r->key.volume == 0)
         s3_shard_find(r, r->meta.request.bucket, ask_volume);
     else
         ask_volume(r);
-}
-
-void s3_post(struct s3_request *r, void (*run)(struct loop_msg *msg))
-{
-    atomic_fetch_add(&r->busy, 1);
-    atomic_store(&r->is_asking, true);
-    r->msg.run = run;
-    loop_post(r->carrier->loop, &r->msg);
 }
 
 enum s3_step s3_ask(struct s3_request *r, enum bucket_op op)
@@ -365,7 +348,8 @@ enum s3_step s3_ask(struct s3_request *r, enum bucket_op op)
     r->meta.changes = op_changes(&r->meta.request);
     r->reply_is_large = op_has_large_reply(op);
     r->many_count = r->meta.hops = 0;
-    s3_post(r, ask_on_loop);
+    s3_ask_begin(r);
+    ask_bucket(r);
     return S3_WAIT;
 }
 
@@ -379,7 +363,8 @@ enum s3_step s3_ask_many(struct s3_request *r, struct s3_meta *metas, uint32_t c
         metas[i].hops = 0;
         metas[i].reply.status = -EBUSY; /* not done yet */
     }
-    s3_post(r, many_on_loop);
+    s3_ask_begin(r);
+    s3_change_start(r, s3_many_start);
     return S3_WAIT;
 }
 
@@ -461,18 +446,18 @@ static void key_on_volume(struct s3_request *r)
 {
     if (!s3_charge_slot(r, r->key.volume))
         r->meta.result = -EUSERS;
-    else if (!r->is_gone && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
-             !r->is_head && !s3_cors_is_preflight(r))
+    else if (!r->is_gone && r->draw.at == NULL && strcmp(r->method, "GET") != 0 && !r->is_head &&
+             !s3_cors_is_preflight(r))
         s3_change_begin(r);
     s3_ask_is_done(r);
 }
 
-static void key_on_loop(struct loop_msg *msg)
+void s3_ask_key(struct s3_request *r)
 {
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
     struct s3_backend *b = r->carrier->backend;
     struct s3_key key;
 
+    s3_ask_begin(r);
     r->started_ns = loop_now(r->carrier->loop);
     r->meta.result = b->find_key(b, r->auth.is_anonymous ? NULL : r->key.access, &key);
     if (r->meta.result != 0) {
@@ -484,11 +469,6 @@ static void key_on_loop(struct loop_msg *msg)
     s3_shard_find(r, r->target.bucket, key_on_volume);
 }
 
-void s3_ask_key(struct s3_request *r)
-{
-    s3_post(r, key_on_loop);
-}
-
 /* ---- Bytes ---- */
 
 void s3_piece_is_done(struct s3_piece *piece)
@@ -497,7 +477,7 @@ void s3_piece_is_done(struct s3_piece *piece)
 
     if (piece->io.kind == CLIENT_WRITE)
         s3_piece_put(piece);
-    atomic_store(&piece->is_moving, false);
+    piece->is_moving = false;
     carried(r);
 }
 
@@ -550,18 +530,22 @@ static void piece_on_io(struct volume_io *io)
         s3_piece_is_done(piece);
 }
 
-static void piece_on_loop(struct loop_msg *msg)
+void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind)
 {
-    struct s3_piece *piece = container_of(msg, struct s3_piece, msg);
-    struct s3_backend *b = piece->request->carrier->backend;
+    struct s3_request *r = piece->request;
+    struct s3_backend *b = r->carrier->backend;
 
-    const struct s3_request *r = piece->request;
-    piece->io.volume = piece->io.kind == CLIENT_WRITE ? r->put.volume : r->key.volume;
+    check(kind == CLIENT_READ || piece->blocks != 0);
+    piece->result = 0;
+    piece->is_moving = true;
+    r->busy++;
+    piece->io.kind = kind;
+    piece->io.volume = kind == CLIENT_WRITE ? r->put.volume : r->key.volume;
     piece->io.file = piece->content;
-    piece->io.named_epoch = piece->io.kind == CLIENT_WRITE ? r->put.epoch : r->named_epoch;
+    piece->io.named_epoch = kind == CLIENT_WRITE ? r->put.epoch : r->named_epoch;
     piece->io.done = piece_on_io;
     loop_timer_init(&piece->timer, piece_on_timer);
-    if (piece->io.kind == CLIENT_WRITE) {
+    if (kind == CLIENT_WRITE) {
         piece_write_next(piece);
         return;
     }
@@ -570,16 +554,4 @@ static void piece_on_loop(struct loop_msg *msg)
     piece->io.buf = piece->buf;
     s3_pin_hold(piece);
     b->submit(b, &piece->io);
-}
-
-void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind)
-{
-    check(kind == CLIENT_READ || piece->blocks != 0);
-
-    piece->io.kind = kind;
-    piece->result = 0;
-    atomic_store(&piece->is_moving, true);
-    atomic_fetch_add(&piece->request->busy, 1);
-    piece->msg.run = piece_on_loop;
-    loop_post(piece->request->carrier->loop, &piece->msg);
 }

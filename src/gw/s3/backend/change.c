@@ -21,7 +21,7 @@
 enum { PATIENCE_MS = 3000 };
 
 /* A client that waits for its answer sends nothing, but its host answers the probes of our kernel
- * (workers.c). The kernel's clock stands still while this host is suspended, so then they say
+ * (accept.c). The kernel's clock stands still while this host is suspended, so then they say
  * nothing. */
 uint64_t s3_change_probed_ms(const struct s3_request *r)
 {
@@ -41,12 +41,12 @@ static bool is_in_time(const struct s3_request *r, uint64_t at_ms, uint64_t prob
 
 /* ---- Tickets ---- */
 
-static void on_ticket(struct s3_ticket *t)
+static void on_ticket(struct s3_request *r)
 {
-    struct s3_request *r = container_of(t, struct s3_request, change.ticket);
     void (*send)(struct s3_request *) = r->change.send;
 
     r->change.is_drawing = false;
+    r->change.ticket = r->draw.ticket;
     r->change.drawn_ms = s3_clock_ms();
     r->change.probed_ms = s3_change_probed_ms(r);
     r->change.send = NULL;
@@ -57,13 +57,9 @@ static void on_ticket(struct s3_ticket *t)
 
 void s3_change_begin(struct s3_request *r)
 {
-    struct s3_backend *b = r->carrier->backend;
-
-    atomic_fetch_add(&r->busy, 1);
+    r->busy++;
     r->change.is_drawing = true;
-    r->change.ticket.volume = r->key.volume;
-    r->change.ticket.done = on_ticket;
-    b->draw(b, &r->change.ticket);
+    s3_draw_start(r, on_ticket);
 }
 
 /* One that came late says when the owner was reached again, not when the client asked. */
@@ -121,14 +117,6 @@ void s3_change_start(struct s3_request *r, void (*send)(struct s3_request *r))
 
 /* ---- Once more ---- */
 
-static void again_on_loop(struct loop_msg *msg)
-{
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
-
-    s3_change_begin(r);
-    s3_change_start(r, r->many_count > 0 ? s3_many_start : s3_ask_start);
-}
-
 bool s3_change_again(struct s3_request *r)
 {
     const struct s3_meta *metas = r->many_count > 0 ? r->many : &r->meta;
@@ -138,6 +126,8 @@ bool s3_change_again(struct s3_request *r)
         i++;
     if (i == count || !is_in_time(r, s3_clock_ms(), s3_change_probed_ms(r)))
         return false;
-    s3_post(r, again_on_loop);
+    s3_ask_begin(r);
+    s3_change_begin(r);
+    s3_change_start(r, r->many_count > 0 ? s3_many_start : s3_ask_start);
     return true;
 }

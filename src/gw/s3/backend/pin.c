@@ -1,7 +1,7 @@
 /*
  * Keeps an S3 object's data from being freed during a download, and detects if it was freed anyway
  * (../README.md, S8). A *pin* is a short lease on the object's *body* (its list of data segments),
- * which the download renews at the bucket's volume. Runs on the event loop.
+ * which the download renews at the bucket's volume.
  *
  * The reply that lists an object's segments has already pinned the body, so a short download needs
  * no further request.

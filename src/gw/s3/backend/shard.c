@@ -1,6 +1,6 @@
 /*
  * Finds the volume that holds a bucket. Buckets may be spread over several volumes, the *shards*.
- * The first one is the *catalog*, where a search begins. Runs on an event loop.
+ * The first one is the *catalog*, where a search begins.
  *
  * The loops share a cache of bucket locations, which are only hints: a volume that forwards the
  * name replies with the next volume, and one that does not know the name sends us to the catalog.

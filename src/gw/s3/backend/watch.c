@@ -1,7 +1,7 @@
 /*
  * Detects S3 clients that disconnect while their requests wait, because libmicrohttpd does not
  * watch a suspended connection (../README.md, S9). The pending operations of such a request are
- * cancelled, and it then ends as after any other error. Runs on the event loop.
+ * cancelled, and it then ends as after any other error.
  */
 
 #include "gw/s3/internal.h"
@@ -22,18 +22,18 @@ void s3_request_cancel(struct s3_request *r)
     for (uint32_t i = 0; r->many_left > 0 && i < r->many_count; i++)
         b->cancel_ask(&r->many[i]);
     if (r->change.is_drawing)
-        b->cancel_draw(&r->change.ticket);
+        s3_draw_cancel(r);
 }
 
 /* A client that has only closed its sending side looks the same, so a request that advances is left alone. */
 static void watch_request(struct s3_request *r)
 {
-    const uint32_t events = atomic_load(&r->events);
+    const uint32_t events = r->events;
     const bool is_stuck = r->watch.is_seen && events == r->watch.events;
 
     r->watch.is_seen = true;
     r->watch.events = events;
-    if (!is_stuck || atomic_load(&r->busy) == 0 || !s3_client_has_closed(r))
+    if (!is_stuck || r->busy == 0 || !s3_client_has_closed(r))
         return;
     r->is_abandoned = true;
     s3_pin_release(r);

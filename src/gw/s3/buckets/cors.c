@@ -42,9 +42,8 @@ static void on_reply(struct s3_meta *m)
 }
 
 /* As the administrator: the rules are for everybody. */
-static void ask_on_loop(struct loop_msg *msg)
+static void ask_rules(struct s3_request *r)
 {
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
     struct s3_backend *b = r->carrier->backend;
     struct s3_meta *m = &r->cors->meta;
     struct s3_key nobody;
@@ -96,7 +95,8 @@ enum s3_step s3_cors_pass(struct s3_request *r)
         if (!is_worth_asking(r))
             return S3_GO_ON;
         r->cors = mem_zalloc(sizeof(*r->cors));
-        s3_post(r, ask_on_loop);
+        s3_ask_begin(r);
+        ask_rules(r);
         return S3_WAIT;
     }
     if (r->cors->meta.result != 0 && r->error == S3_OK)

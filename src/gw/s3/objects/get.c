@@ -151,7 +151,7 @@ static enum s3_step find_segment(struct s3_request *r)
 {
     struct bucket_segment *s = &r->get.segment;
 
-    if (atomic_load(&r->is_asking))
+    if (r->is_asking)
         return S3_WAIT;
     if (r->get.is_asking) {
         const struct s3_found found = r->found; /* the reply about a deleted object lacks it */
@@ -220,7 +220,7 @@ static ssize_t give(struct s3_request *r, char *out, size_t max)
 
     while (r->get.count > 0 && given < max) {
         struct s3_piece *piece = &r->pieces[r->get.first];
-        if (atomic_load(&piece->is_moving))
+        if (piece->is_moving)
             break;
         if (piece->result != 0)
             return -EIO;
@@ -267,8 +267,8 @@ static ssize_t on_read(void *arg, uint64_t pos, char *out, size_t max)
     struct s3_request *r = arg;
     (void)pos; /* they follow each other */
 
-    r->events_seen = atomic_load(&r->events);
-    ssize_t given = atomic_load(&r->server->is_closing) ? -EIO : give(r, out, max);
+    r->events_seen = r->events;
+    ssize_t given = give(r, out, max);
     if (given > 0 && r->get.at < r->get.end)
         adapt_depth(r);
     r->get.has_given = given > 0;
@@ -290,7 +290,7 @@ static enum s3_step await_first_pieces(struct s3_request *r)
 {
     for (uint32_t i = 0; i < r->get.count; i++) {
         struct s3_piece *piece = &r->pieces[(r->get.first + i) % S3_DEPTH_MAX];
-        if (atomic_load(&piece->is_moving))
+        if (piece->is_moving)
             return S3_WAIT;
         if (piece->result != 0)
             return s3_refuse(r, s3_status_error(-EIO), "The object cannot be read.");
@@ -311,6 +311,17 @@ static void begin_answer(struct s3_request *r, unsigned status, uint64_t len)
 static enum s3_step answer_data(struct s3_request *r)
 {
     begin_answer(r, r->get.status, r->get.end - r->get.from);
+    describe(r);
+    return S3_GO_ON;
+}
+
+/* All of it is in one piece, which stays until the request ends. So it goes out with the headers. */
+static enum s3_step answer_piece(struct s3_request *r, struct s3_piece *piece)
+{
+    s3_cipher_apply(&r->get.cipher, piece->nonce, piece->offset, piece->buf, piece->len);
+    s3_answer_data(r, r->get.status,
+                   MHD_create_response_from_buffer(piece->len, piece->buf, MHD_RESPMEM_PERSISTENT));
+    r->sent += piece->len;
     describe(r);
     return S3_GO_ON;
 }
@@ -464,7 +475,10 @@ static enum s3_step get_run(struct s3_request *r)
     if (r->error != S3_OK)
         return S3_REFUSED;
     enum s3_step step = await_first_pieces(r);
-    return step == S3_GO_ON ? answer_data(r) : step;
+    if (step != S3_GO_ON)
+        return step;
+    struct s3_piece *first = &r->pieces[r->get.first];
+    return first->len == r->get.end - r->get.from ? answer_piece(r, first) : answer_data(r);
 }
 
 const struct s3_op s3_op_get = {.kind = S3_KIND_GET, .run = get_run};
@@ -518,7 +532,7 @@ enum s3_step s3_object_sum(struct s3_request *r, enum s3_sum_kind kind, uint8_t 
     if (r->error != S3_OK)
         return S3_REFUSED;
     if (given > 0)
-        s3_wake(r); /* after the other connections of this thread */
+        s3_wake(r); /* after the other connections of this loop */
     if (r->get.count > 0)
         return S3_WAIT;
     if (r->get.at < r->get.end)

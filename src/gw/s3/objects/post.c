@@ -128,7 +128,7 @@ enum s3_step s3_post_prepare(struct s3_request *r, struct slice *in)
 {
     struct post *p = r->more;
 
-    if (atomic_load(&r->is_asking))
+    if (r->is_asking)
         return S3_WAIT;
     if (p->state == POST_FIELDS) {
         const enum s3_error error = s3_form_read_fields(&p->form, in);

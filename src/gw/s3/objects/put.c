@@ -143,7 +143,7 @@ static enum s3_step part_admit(struct s3_request *r)
 
 static bool piece_is_free(struct s3_piece *piece)
 {
-    return !atomic_load(&piece->is_moving) && piece->buf == NULL;
+    return !piece->is_moving && piece->buf == NULL;
 }
 
 /* Was it written? */
@@ -260,7 +260,7 @@ void s3_put_end(struct s3_request *r)
 enum s3_step s3_put_flush(struct s3_request *r)
 {
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++) {
-        if (atomic_load(&r->pieces[i].is_moving))
+        if (r->pieces[i].is_moving)
             return S3_WAIT;
     }
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++) {

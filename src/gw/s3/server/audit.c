@@ -1,5 +1,5 @@
 /*
- * S3 requests in the audit log, written by the connection's thread before it answers. Refusals and
+ * S3 requests in the audit log, written before they are answered. Refusals and
  * changes to buckets are always logged, and the rest with `audit.s3_objects`. The query, the headers and
  * the body hold signatures and keys, so only named parts of them are copied.
  */
@@ -39,6 +39,27 @@ static bool classify(const struct s3_request *r, enum s3_error error, enum audit
     return true;
 }
 
+static void audit_on_timer(struct loop_timer *timer)
+{
+    s3_wake(container_of(timer, struct s3_request, log_timer));
+}
+
+/* Access records would fill the log's backlog in seconds, and then block every loop that logs. */
+bool s3_audit_must_wait(struct s3_request *r)
+{
+    enum { AGAIN_MS = 10 };
+    struct loop *l = r->carrier->loop;
+    enum audit_type type;
+
+    if (!classify(r, r->error, &type) || type != AUDIT_ACCESS || log_backlog_is_empty())
+        return false;
+    if (!loop_timer_is_running(&r->log_timer)) {
+        loop_timer_init(&r->log_timer, audit_on_timer);
+        loop_timer_start(l, &r->log_timer, loop_now(l) + AGAIN_MS * NS_PER_MS);
+    }
+    return true;
+}
+
 static const char *text_of(struct slice s)
 {
     return s.len > 0 ? s.base : "";
@@ -75,8 +96,6 @@ static void write_line(const struct s3_request *r, enum audit_type type, struct 
     char target[BUCKET_NAME_MAX + BUCKET_KEY_MAX + 2];
     struct audit_detail detail = {.len = 0};
 
-    if (type == AUDIT_ACCESS)
-        log_backlog_wait(); /* or access records would fill the log's buffer in seconds */
     http_guest_address(http_guest_of(r->connection), from);
     /* An access key that was not found may be a secret in the wrong place. */
     if (!r->is_authenticated && r->key.access[0] != '\0')

@@ -25,7 +25,12 @@
  * runs. Every wake-up calls the handler again, whatever it was for.
  */
 
-enum { MEMORY_OF_CONNECTION = 128 << 10, REFUSED_BODY_MAX = 16 << 20 };
+enum {
+    /* It holds the heads of a request and of its answer, which may have 32 KiB each. The library clears it
+     * for every request. */
+    MEMORY_OF_CONNECTION = 128 << 10,
+    REFUSED_BODY_MAX = 16 << 20,
+};
 
 /* A connection. Its request line comes first; a request is only taken when its headers are here. */
 struct visit {
@@ -61,11 +66,9 @@ uint64_t s3_suspended_ms(void)
 static enum MHD_Result sleep_until_woken(struct s3_request *r)
 {
     MHD_suspend_connection(r->connection);
-    atomic_store(&r->is_asleep, true);
-    /* What happened since events_seen was read has woken nobody. */
-    if ((atomic_load(&r->events) != r->events_seen || atomic_load(&r->server->is_closing)) &&
-        atomic_exchange(&r->is_asleep, false))
-        MHD_resume_connection(r->connection);
+    r->is_asleep = r->events == r->events_seen; /* else something has happened during this step */
+    if (!r->is_asleep)
+        s3_resume(r);
     return MHD_YES;
 }
 
@@ -103,10 +106,10 @@ static void find_body(struct s3_request *r)
                   "The request declares the length of its body more than once.");
 }
 
-static void request_init(struct s3_request *r, const struct s3_worker *w,
+static void request_init(struct s3_request *r, struct s3_carrier *c,
                          struct MHD_Connection *connection, const char *method, const char *uri)
 {
-    struct s3_server *s = w->server;
+    struct s3_server *s = c->server;
 
     memset(r, 0, offsetof(struct s3_request, is_taken));
     r->key.access[0] = '\0';
@@ -114,7 +117,8 @@ static void request_init(struct s3_request *r, const struct s3_worker *w,
     r->headers.count = 0;
     r->stored_len = 0;
     r->server = s;
-    r->carrier = s3_carrier_for(w, method, uri);
+    r->carrier = c;
+    r->draw.path = s3_path_of(s, method, uri);
     r->connection = connection;
     r->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->change.heard_ms = s3_clock_ms();
@@ -129,7 +133,7 @@ static void request_init(struct s3_request *r, const struct s3_worker *w,
              (unsigned long long)(s->id + atomic_fetch_add(&s->ids, 1)));
     MHD_get_connection_values_n(connection, MHD_HEADER_KIND, add_header, r);
     find_body(r);
-    atomic_store(&r->is_taken, true);
+    r->is_taken = true;
 }
 
 static struct visit *visit_of(struct MHD_Connection *connection)
@@ -180,7 +184,7 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **st
             r->status = 0;
         if (r->phase == S3_PHASE_RUN || (r->phase != S3_PHASE_ANSWER && r->error != S3_OK))
             s3_audit(r);
-        if (!atomic_load(&s->is_closing))
+        if (!s->is_closing)
             s3_request_leave(r);
     }
     v->request = NULL;
@@ -192,8 +196,8 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **st
 static void on_connection(void *arg, struct MHD_Connection *connection, void **state,
                           enum MHD_ConnectionNotificationCode code)
 {
-    struct s3_worker *w = arg;
-    struct s3_server *s = w->server;
+    struct s3_carrier *c = arg;
+    struct s3_server *s = c->server;
 
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         struct visit *v = mem_zalloc(sizeof(*v));
@@ -209,7 +213,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
         http_guest_leave(&v->guest);
         free(v->uri);
         free(v);
-        s3_worker_conn_gone(w);
+        s3_connection_is_gone(c);
     }
 }
 
@@ -237,8 +241,8 @@ static enum MHD_Result answer(struct s3_request *r)
     if (r->error != S3_OK)
         s3_answer_error(r);
     check(r->response != NULL);
-    if (!atomic_load(&r->is_asking)) /* else a reply is still due in that room */
-        s3_reply_done(r);            /* the client may take his time */
+    if (!r->is_asking)    /* else a reply is still due in that room */
+        s3_reply_done(r); /* the client may take his time */
     visit_of(r->connection)->is_cut_short = r->phase == S3_PHASE_HEAD && r->has_body;
     r->phase = S3_PHASE_ANSWER;
     s3_audit(r);
@@ -264,8 +268,12 @@ static bool body_comes_anyway(const struct s3_request *r)
 
 static enum MHD_Result pass_gate(struct s3_request *r)
 {
-    enum s3_step step = s3_gate_pass(r);
+    enum s3_step step;
 
+    do { /* the key is usually there at once */
+        r->events_seen = r->events;
+        step = s3_gate_pass(r);
+    } while (step == S3_WAIT && r->events != r->events_seen);
     if (step == S3_WAIT)
         return sleep_until_woken(r);
     if (step != S3_REFUSED && r->op != &s3_op_minio_health)
@@ -288,7 +296,7 @@ static enum MHD_Result take_body(struct s3_request *r, const char *data, size_t 
      * client that had gone by then there are none, and he would keep his place until the time-out.
      * Who wakes up is read once more. */
     MHD_suspend_connection(r->connection);
-    MHD_resume_connection(r->connection);
+    s3_resume(r);
     return MHD_YES;
 }
 
@@ -299,7 +307,7 @@ static enum MHD_Result run(struct s3_request *r)
         if (r->error == S3_OK)
             s3_body_end(r);
     }
-    if (atomic_load(&r->is_asking))
+    if (r->is_asking || s3_audit_must_wait(r))
         return sleep_until_woken(r);
     if (r->error == S3_OK && (s3_change_again(r) || r->op->run(r) == S3_WAIT))
         return sleep_until_woken(r);
@@ -310,40 +318,40 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
                                   const char *method, const char *version, const char *data,
                                   size_t *len, void **state)
 {
-    const struct s3_worker *w = arg;
-    struct s3_server *s = w->server;
+    struct s3_carrier *c = arg;
+    struct s3_server *s = c->server;
     struct visit *v = *state;
     (void)url;
     (void)version;
 
-    if (v == NULL || atomic_load(&s->is_closing))
+    if (v == NULL)
         return MHD_NO;
     if (v->request == NULL) {
         v->request = s3_pool_get(&s->requests);
         if (v->request == NULL)
             return answer_busy(connection);
-        request_init(v->request, w, connection, method, v->uri);
+        request_init(v->request, c, connection, method, v->uri);
         if (!http_guest_serve(&v->guest))
             return MHD_NO;
     }
     struct s3_request *r = v->request;
-    r->events_seen = atomic_load(&r->events);
+    r->events_seen = r->events;
     if (*len > 0)
         return take_body(r, data, len);
     return r->phase == S3_PHASE_HEAD ? pass_gate(r) : run(r);
 }
 
-/* workers.c enforces the limit on connections, so the library's own is out of reach. */
-struct MHD_Daemon *s3_front_open(struct s3_worker *w)
+/* accept.c enforces the limit on connections, so the library's own is out of reach. */
+struct MHD_Daemon *s3_front_open(struct s3_carrier *c)
 {
-    const struct s3_server_config *c = &w->server->config;
+    const bool is_https = c->server->config.is_https;
 
     return MHD_start_daemon(
-        MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME |
-            (c->is_https ? MHD_USE_TLS : 0),
-        0, NULL, NULL, on_request, w, MHD_OPTION_ARRAY, certificate_options(c->is_https),
+        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME |
+            (is_https ? MHD_USE_TLS : 0),
+        0, NULL, NULL, on_request, c, MHD_OPTION_ARRAY, certificate_options(is_https),
         MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)MEMORY_OF_CONNECTION, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)S3_SILENCE_MAX_S,
         MHD_OPTION_URI_LOG_CALLBACK, on_uri, NULL, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
-        w->server, MHD_OPTION_NOTIFY_CONNECTION, on_connection, w, MHD_OPTION_END);
+        c->server, MHD_OPTION_NOTIFY_CONNECTION, on_connection, c, MHD_OPTION_END);
 }

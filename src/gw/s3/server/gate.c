@@ -8,7 +8,7 @@
 /*
  * Every request passes here, in this order: its target, whose key it is signed with, whether it is,
  * what it wants, whether its body may come. The first look at the signature only says whose key is
- * needed: keys are the loop's, hashes are not.
+ * needed, since finding its bucket's volume may take a wait.
  *
  * Whether it is allowed is for the owner of the buckets to say, in the transaction that does it
  * (volume/bucket/access.c). For an anonymous change the owner is also asked first, so that no body
@@ -184,7 +184,7 @@ static enum s3_step judge(struct s3_request *r)
 
 enum s3_step s3_gate_pass(struct s3_request *r)
 {
-    if (atomic_load(&r->is_asking))
+    if (r->is_asking)
         return S3_WAIT;
     if (r->gate == S3_GATE_NEW) {
         if (find_target(r) == S3_REFUSED)
@@ -216,7 +216,7 @@ enum s3_step s3_gate_pass(struct s3_request *r)
         r->gate = S3_GATE_CORS;
     }
     if (r->gate == S3_GATE_CORS) {
-        if (s3_cors_pass(r) == S3_WAIT)
+        if (s3_audit_must_wait(r) || s3_cors_pass(r) == S3_WAIT)
             return S3_WAIT;
         if (r->error != S3_OK)
             return S3_REFUSED;

@@ -47,9 +47,8 @@ static void on_reply(struct s3_meta *m)
 }
 
 /* As the administrator. Without a map, r->key.user stays empty. */
-static void ask_on_loop(struct loop_msg *msg)
+static void ask_catalog(struct s3_request *r)
 {
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
     struct s3_backend *b = r->carrier->backend;
     struct s3_key nobody;
 
@@ -78,7 +77,8 @@ static void ask_on_loop(struct loop_msg *msg)
 enum s3_step s3_minio_ask(struct s3_request *r)
 {
     r->auth = (struct s3_auth){.is_anonymous = true};
-    s3_post(r, ask_on_loop);
+    s3_ask_begin(r);
+    ask_catalog(r);
     return S3_WAIT;
 }
 

@@ -1,6 +1,6 @@
 /*
  * A pool that several threads take from and give back to, without a lock: base/pool.h belongs to
- * one loop, and libmicrohttpd's threads are none.
+ * one loop.
  *
  * A stack of the free items' numbers. Its top carries a count of all changes, so that one who was
  * interrupted does not take a top that went and came back with another item below it.

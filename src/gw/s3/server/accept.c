@@ -1,19 +1,19 @@
 /*
- * Accepts S3 connections, assigns each to a *worker* (an HTTP thread), and assigns each request to
- * an event loop (../README.md, S10).
+ * Accepts S3 connections, and gives each to the loop that has the fewest (../README.md, S10).
  *
- * Each worker is a libmicrohttpd daemon without a listener, and our own thread accepts for all of
- * them. In the library's thread pool, the thread that wakes first would take a whole burst of
+ * Each loop runs a libmicrohttpd daemon without a listener, and a thread of ours accepts for all of
+ * them. If they shared the listener, the loop that wakes first would take a whole burst of
  * connections, and keep them until they close.
  */
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
-#include "base/crc32c.h"
-#include "base/prng.h"
+#include "base/pool.h"
 #include "gw/s3/internal.h"
 #include "io/wait.h"
 
@@ -23,34 +23,26 @@ enum {
     PAUSE_MS = 10,             /* at the limit, or without descriptors */
 };
 
-/* ---- Requests ---- */
-
-static bool is_ordered_by_path(const char *method, const char *query)
-{
-    return strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0 &&
-           strstr(query, "partNumber=") == NULL;
-}
-
-struct s3_carrier *s3_carrier_for(const struct s3_worker *w, const char *method, const char *uri)
-{
-    struct s3_server *s = w->server;
-    const size_t path_len = strcspn(uri, "?");
-
-    if (!is_ordered_by_path(method, uri + path_len))
-        return w->carrier;
-    return &s->carriers[mix64(crc32c(0, uri, path_len)) % s->config.loops_count];
-}
+/* A connection on its way to its loop, since libmicrohttpd takes it from no other thread. */
+struct arrival {
+    struct loop_msg msg;
+    struct list link; /* in s3_server.arrivals: a dead loop drops its messages */
+    struct s3_carrier *carrier;
+    int fd;
+    socklen_t peer_len;
+    struct sockaddr_storage peer;
+};
 
 /* ---- Connections ---- */
 
 /* The one with the fewest connections; of several, the next after `last`. */
-static uint32_t worker_next(struct s3_server *s, uint32_t last)
+static uint32_t carrier_next(struct s3_server *s, uint32_t last)
 {
     uint32_t best = 0, fewest = UINT32_MAX;
 
-    for (uint32_t step = 1; step <= s->config.workers; step++) {
-        const uint32_t i = (last + step) % s->config.workers;
-        const uint32_t connections = atomic_load(&s->workers[i].connections);
+    for (uint32_t step = 1; step <= s->config.loops_count; step++) {
+        const uint32_t i = (last + step) % s->config.loops_count;
+        const uint32_t connections = atomic_load(&s->carriers[i].connections);
         if (connections < fewest) {
             fewest = connections;
             best = i;
@@ -59,10 +51,24 @@ static uint32_t worker_next(struct s3_server *s, uint32_t last)
     return best;
 }
 
-void s3_worker_conn_gone(struct s3_worker *w)
+void s3_connection_is_gone(struct s3_carrier *c)
 {
-    atomic_fetch_sub(&w->connections, 1);
-    atomic_fetch_sub(&w->server->connections, 1);
+    atomic_fetch_sub(&c->connections, 1);
+    atomic_fetch_sub(&c->server->connections, 1);
+}
+
+static void arrival_on_loop(struct loop_msg *msg)
+{
+    struct arrival *a = container_of(msg, struct arrival, msg);
+    struct s3_carrier *c = a->carrier;
+
+    pthread_mutex_lock(&c->server->arrivals_lock);
+    list_remove(&a->link);
+    pthread_mutex_unlock(&c->server->arrivals_lock);
+    if (MHD_add_connection(c->daemon, a->fd, (struct sockaddr *)&a->peer, a->peer_len) != MHD_YES)
+        s3_connection_is_gone(c); /* the library has closed it */
+    free(a);
+    s3_pump_soon(c);
 }
 
 /* False: newcomers have to wait in the listener's backlog. */
@@ -76,12 +82,18 @@ static bool accept_one(struct s3_server *s, int listener, uint32_t *last)
     const int fd = accept4(listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
         return errno == EAGAIN || errno == ECONNABORTED;
-    *last = worker_next(s, *last);
-    struct s3_worker *w = &s->workers[*last];
+    *last = carrier_next(s, *last);
+    struct s3_carrier *c = &s->carriers[*last];
     atomic_fetch_add(&s->connections, 1);
-    atomic_fetch_add(&w->connections, 1);
-    if (MHD_add_connection(w->daemon, fd, (struct sockaddr *)&peer, len) != MHD_YES)
-        s3_worker_conn_gone(w); /* the library has closed it */
+    atomic_fetch_add(&c->connections, 1);
+    struct arrival *a = mem_zalloc(sizeof(*a));
+    *a = (struct arrival){
+        .msg.run = arrival_on_loop, .carrier = c, .fd = fd, .peer_len = len, .peer = peer};
+    list_init(&a->link);
+    pthread_mutex_lock(&s->arrivals_lock);
+    list_push(&s->arrivals, &a->link);
+    pthread_mutex_unlock(&s->arrivals_lock);
+    loop_post(c->loop, &a->msg);
     return true;
 }
 
@@ -142,17 +154,22 @@ void s3_acceptor_stop(struct s3_acceptor *a)
     a->server = NULL;
 }
 
-static void workers_free(struct s3_server *s)
+static void http_free(struct s3_server *s)
 {
-    for (uint32_t i = 0; i < s->config.workers && s->workers[i].daemon != NULL; i++)
-        MHD_stop_daemon(s->workers[i].daemon);
+    for (struct list *link; (link = list_pop(&s->arrivals)) != NULL;) {
+        struct arrival *a = container_of(link, struct arrival, link);
+        close(a->fd);
+        free(a);
+    }
+    for (uint32_t i = 0; i < s->config.loops_count && s->carriers[i].daemon != NULL; i++)
+        MHD_stop_daemon(s->carriers[i].daemon);
     if (s->farewell != NULL)
         s3_farewell_close(s->farewell);
     if (s->guests != NULL)
         http_guests_close(s->guests);
 }
 
-int s3_workers_open(struct s3_server *s)
+int s3_http_open(struct s3_server *s)
 {
     const struct s3_server_config *c = &s->config;
     const struct http_guests_config guests = {.places = c->connections_max,
@@ -162,24 +179,21 @@ int s3_workers_open(struct s3_server *s)
 
     if (error == 0)
         error = s3_farewell_open(&s->farewell);
-    for (uint32_t i = 0; i < c->workers && error == 0; i++) {
-        struct s3_worker *w = &s->workers[i];
-        w->server = s;
-        w->carrier = &s->carriers[i % c->loops_count];
-        w->daemon = s3_front_open(w);
-        error = w->daemon != NULL ? 0 : -ENOMEM;
+    for (uint32_t i = 0; i < c->loops_count && error == 0; i++) {
+        s->carriers[i].daemon = s3_front_open(&s->carriers[i]);
+        error = s->carriers[i].daemon != NULL ? 0 : -ENOMEM;
     }
     if (error == 0)
         error = s3_acceptor_start(&s->fixed, s);
     if (error != 0)
-        workers_free(s);
+        http_free(s);
     return error;
 }
 
-void s3_workers_close(struct s3_server *s)
+void s3_http_close(struct s3_server *s)
 {
-    check(atomic_load(&s->is_closing));
+    check(s->is_closing);
 
     s3_acceptor_stop(&s->fixed);
-    workers_free(s);
+    http_free(s);
 }
