@@ -6,6 +6,7 @@
  *   gateways   up to 16 threads: each a client, its net, and a share of the images and NFS hosts;
  *              the first also listens
  *   s3         up to 16 threads: each a client, its net, and a share of the S3 connections
+ *   s3.hash    while large uploads arrive: their hashes
  *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
  *              client of its own; the first also takes the requests for all
  *   disks      one thread or several (disks/loop_plan.h): each some OSDs and their nets

@@ -21,6 +21,7 @@
 #include "gw/s3/protocol/cipher.h"
 #include "gw/s3/server/pool.h"
 #include "gw/s3/protocol/xml.h"
+#include "io/threads.h"
 
 enum {
     S3_BUFFER_SIZE = 256 << 10, /* data on their way */
@@ -103,7 +104,7 @@ struct s3_piece {
     struct s3_request *request;
     uint8_t *buf;             /* NULL: there is no such piece now */
     struct s3_charge charge;  /* for it, unless it is the request's own */
-    bool is_moving;           /* until s3_piece_is_done() */
+    bool is_moving;           /* it is being hashed, written or read */
     bool is_in_doubt;         /* it waits for the pin's renewal */
     uint64_t content, offset; /* where the backend has it */
     uint64_t nonce;           /* reads: of its segment */
@@ -118,6 +119,19 @@ struct s3_piece {
 };
 
 static_assert(S3_BUFFER_SIZE / 4096 <= 64, "");
+
+/* The pieces of an upload that wait for their hashes (hash.c). All numbers count pieces. */
+struct s3_hashing {
+    struct s3_piece *queue[S3_DEPTH_MAX];
+    uint32_t added, left;
+    struct s3_lane {
+        struct s3_request *request;
+        enum s3_sum_kind kind;
+        uint32_t passed, job_end; /* equal: it has no job */
+        struct threads_job job;
+        struct loop_msg msg;
+    } lanes[S3_SUM_COUNT];
+};
 
 /* The changes with some URL paths that wait for their tickets. */
 struct s3_path {
@@ -284,6 +298,7 @@ struct s3_request {
     struct s3_cors *cors; /* if a browser asks for a page of another origin */
     void *more;           /* what else an operation needs */
     struct s3_piece pieces[S3_DEPTH_MAX];
+    struct s3_hashing hashing;
 
     /* What is not zero at first. */
     bool is_taken; /* from the pool */
@@ -347,6 +362,7 @@ struct s3_server {
     struct loop *stop_to; /* is set before stop_msg */
     struct loop_msg *_Atomic stop_msg;
     struct s3_pool requests, buffers;
+    struct threads hashers;
 
     pthread_mutex_t ledgers_lock;
     struct ledger ledgers[S3_RESOURCES], anonymous_ledgers[S3_RESOURCES];
@@ -577,7 +593,7 @@ enum s3_step s3_asked_check(struct s3_request *r);
 /* body.c */
 enum s3_step s3_body_begin(struct s3_request *r);
 size_t s3_body_take(struct s3_request *r, const void *data, size_t len); /* fewer: wait */
-void s3_body_end(struct s3_request *r);                                  /* r->error */
+enum s3_step s3_body_end(struct s3_request *r);
 /* Refused if there are too many. */
 enum s3_step s3_count_as_heavy(struct s3_request *r, enum s3_resource kind);
 void s3_body_free(struct s3_request *r);
@@ -604,10 +620,18 @@ enum s3_step
 s3_put_flush(struct s3_request *r); /* after s3_put_end(): S3_GO_ON once it is durable */
 enum s3_step s3_put_commit(struct s3_request *r, enum bucket_op op); /* S3_GO_ON once it is there */
 size_t s3_put_room(struct s3_request *r);                            /* 0: wait */
-void s3_put_add(struct s3_request *r, struct slice data);
+void s3_put_add(struct s3_request *r, struct slice data);            /* also to r->body.sums */
 void s3_put_end(struct s3_request *r);
+bool s3_put_is_in_vain(const struct s3_request *r);
+void s3_put_write(struct s3_piece *piece);            /* it is hashed */
 enum s3_step s3_part_parse(struct s3_request *r);     /* uploadId and partNumber */
 enum s3_step s3_put_conditions(struct s3_request *r); /* If-Match, If-None-Match of a change */
+
+/* hash.c */
+void s3_hash_piece(struct s3_piece *piece); /* leads to s3_put_write(), perhaps at once */
+/* Until these are true, the request is woken whenever a piece is hashed. */
+bool s3_hash_has_room(const struct s3_request *r); /* for another piece */
+bool s3_hash_is_idle(const struct s3_request *r);  /* r->body.sums has all pieces that were full */
 
 /* get.c: the object that the request names, or a copy's source, in r->get */
 enum s3_step s3_object_ask(struct s3_request *r);  /* always S3_WAIT */

@@ -15,6 +15,7 @@
 enum {
     CONNECTIONS_DEFAULT = 4096,
     REQUESTS_DEFAULT = 1024,
+    HASHERS_PER_LOOP = 2, /* MD5 beside SHA-256 */
     POOL_MIN = 2,
     BACKLOG = 1024,
 };
@@ -95,6 +96,7 @@ static void server_init(struct s3_server *s)
     list_init(&s->arrivals);
     s3_pool_init(&s->requests, c->requests_max, sizeof(struct s3_request), 4096);
     s3_pool_init(&s->buffers, buffers < POOL_MIN ? POOL_MIN : buffers, S3_BUFFER_SIZE, 4096);
+    threads_init(&s->hashers, HASHERS_PER_LOOP * c->loops_count, "s3.hash");
     s3_accounts_init(s);
     for (uint32_t i = 0; i < c->loops_count; i++)
         carrier_init(s, i);
@@ -102,6 +104,13 @@ static void server_init(struct s3_server *s)
 
 static void server_free(struct s3_server *s)
 {
+    threads_deinit(&s->hashers); /* first: their jobs read the requests */
+    for (uint32_t i = 0; i < s->requests.count; i++) {
+        struct s3_request *r =
+            (struct s3_request *)(s->requests.memory + i * s->requests.item_size);
+        if (r->is_taken)
+            s3_request_free(r);
+    }
     for (uint32_t i = 0; i < s->config.loops_count; i++)
         carrier_deinit(&s->carriers[i]);
     s3_accounts_deinit(s);
@@ -186,12 +195,6 @@ void s3_server_close(struct s3_server *s)
     if (s->port.server != NULL)
         s3_server_close_port(s);
     s3_http_close(s);
-    for (uint32_t i = 0; i < s->requests.count; i++) {
-        struct s3_request *r =
-            (struct s3_request *)(s->requests.memory + i * s->requests.item_size);
-        if (r->is_taken)
-            s3_request_free(r);
-    }
     server_free(s);
 }
 

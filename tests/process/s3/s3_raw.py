@@ -6,6 +6,7 @@
 """
 
 import base64
+import concurrent.futures
 import hashlib
 import http.client
 import re
@@ -133,6 +134,27 @@ def what_a_client_says_of_a_body_is_compared():
     assert ask("GET", "/raw/good").headers["x-amz-checksum-crc32"] is None
     expect(ask("PUT", "/raw/bad", body, x_amz_sdk_checksum_algorithm="CRC32"), 400, "InvalidRequest")
     expect(ask("PUT", "/raw/bad", body, x_amz_sdk_checksum_algorithm="SHA1", x_amz_checksum_crc32=crc), 400, "BadDigest")
+
+
+def the_hashes_of_a_large_body_cover_every_piece():
+    """Several uploads at once, each with three hashes, and with holes. Encryption must not change what is hashed."""
+    def upload(size, **headers):
+        body, target = bytearray(hashlib.shake_128(b"%d" % size).digest(size)), f"/raw/hashed{size}"
+        body[size // 3:size // 2] = bytes(size // 2 - size // 3)
+        sha1, sha256 = base64.b64encode(hashlib.sha1(body).digest()).decode(), hashlib.sha256(body).hexdigest()
+        got = expect(ask("PUT", target, bytes(body), x_amz_checksum_sha1=sha1, **headers), 200)
+        assert got.headers["etag"] == f'"{hashlib.md5(body).hexdigest()}"'
+        for at in 0, size // 2, size - 1:
+            other = bytes(body[:at] + bytes([body[at] ^ 1]) + body[at + 1:])
+            expect(ask("PUT", target, other, payload=sha256, **headers), 400, "XAmzContentSHA256Mismatch")
+            expect(ask("PUT", target, other, x_amz_checksum_sha1=sha1, **headers), 400, "BadDigest")
+        assert ask("GET", target).body == body
+        expect(ask("DELETE", target), 204)
+
+    sizes = (32 << 10, (64 << 10) + 1, 256 << 10, (256 << 10) + 1, (1 << 20) + 5, (5 << 20) - 1)
+    with concurrent.futures.ThreadPoolExecutor(len(sizes)) as pool:
+        list(pool.map(upload, sizes))
+        list(pool.map(lambda size: upload(size, x_amz_server_side_encryption="AES256"), sizes))
 
 
 def put_chunks(announced, trailer):
@@ -264,10 +286,11 @@ def a_body_has_one_end():
 
 
 def a_client_that_goes_away_leaves_nothing():
-    s = begin_put("/raw/lost", 10 << 20)
-    s.recv(65536)
-    s.sendall(bytes(3 << 20))
-    s.close()
+    for n in range(20):  # while pieces are being hashed and written; every other one with a reset
+        s = begin_put("/raw/lost", 10 << 20)
+        s.recv(65536, socket.MSG_PEEK if n % 2 else 0)
+        s.sendall(bytes([n]) * (150000 * (n + 1)))
+        s.close()
     expect(ask("GET", "/raw/lost"), 404, "NoSuchKey")
     expect(ask("PUT", "/raw/large", b"y" * (20 << 20)), 200)
     for _ in range(5):  # and one that reads no further
@@ -775,7 +798,7 @@ def main():
     expect(ask("PUT", "/raw-list"), 200)
     for test in (nobody_is_served_without_a_signature, what_is_refused_is_refused_before_its_body,
                  who_sends_before_asking_hears_why_he_is_refused, a_refusal_leaves_the_connection_open,
-                 what_a_client_says_of_a_body_is_compared,
+                 what_a_client_says_of_a_body_is_compared, the_hashes_of_a_large_body_cover_every_piece,
                  a_trailer_is_a_checksum, every_object_has_a_checksum, an_upload_has_the_checksum_that_was_asked_for,
                  digests_are_checksums_wherever_crcs_are, an_unknown_checksum_is_told_the_known_ones, a_body_has_one_end,
                  a_client_that_goes_away_leaves_nothing, who_has_gone_changes_nothing, who_went_away_gives_his_place_back,

@@ -201,7 +201,6 @@ static enum s3_step drain(struct s3_request *r, struct copy *c)
             return r->error == S3_OK ? S3_WAIT : S3_REFUSED;
         c->drained += data.len;
         r->body.len += data.len;
-        s3_sums_add(&r->body.sums, data.base, data.len);
         s3_put_add(r, data);
     }
     s3_put_end(r);

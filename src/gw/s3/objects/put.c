@@ -9,7 +9,8 @@
  *
  * The first bytes go through the request's own memory. A client that fills it quickly gets
  * buffers, of which many are written at a time, and keeps them as long as it fills them. So one that
- * is slow holds nothing that others need, and one that stops a single buffer.
+ * is slow holds nothing that others need, and one that stops a single buffer. A full piece is hashed,
+ * then encrypted in place, and then written.
  */
 
 static const uint64_t SIZE_MAX_OF_PUT = (uint64_t)5 << 30;
@@ -184,7 +185,7 @@ size_t s3_put_room(struct s3_request *r)
 {
     if (is_inline(r))
         return S3_BUFFER_SIZE;
-    if (r->put.filling == NULL)
+    if (r->put.filling == NULL && s3_hash_has_room(r))
         r->put.filling = begin_piece(r);
     return r->put.filling != NULL ? r->put.filling->room - r->put.filling->len : 0;
 }
@@ -208,22 +209,37 @@ static uint64_t blocks_with_data(const uint8_t *data, uint32_t len)
     return blocks;
 }
 
+bool s3_put_is_in_vain(const struct s3_request *r)
+{
+    return r->is_gone || r->error != S3_OK;
+}
+
+void s3_put_write(struct s3_piece *piece)
+{
+    struct s3_request *r = piece->request;
+
+    /* The owner frees its content now, and nobody would free what comes after that. */
+    if (r->error == S3_OK && s3_clock_ms() - r->put.begun_ms > (uint64_t)BUCKET_BEGUN_S * 1000)
+        s3_refuse(r, S3_REQUEST_TIMEOUT, NULL);
+    if (s3_put_is_in_vain(r)) {
+        s3_piece_put(piece);
+        return;
+    }
+    s3_cipher_apply(&r->put.cipher, r->put.nonce, piece->offset, piece->buf, piece->len);
+    piece->blocks = blocks_with_data(piece->buf, piece->len);
+    if (piece->blocks != 0)
+        s3_piece_move(piece, CLIENT_WRITE);
+    else
+        s3_piece_put(piece);
+}
+
 static void end_piece(struct s3_request *r)
 {
     struct s3_piece *piece = r->put.filling;
 
     r->put.filling = NULL;
     r->put.content.len += piece->len;
-    s3_cipher_apply(&r->put.cipher, r->put.nonce, piece->offset, piece->buf, piece->len);
-    piece->blocks = blocks_with_data(piece->buf, piece->len);
-    /* The owner frees its content now, and nobody would free what comes after that. */
-    if (s3_clock_ms() - r->put.begun_ms > (uint64_t)BUCKET_BEGUN_S * 1000) {
-        s3_refuse(r, S3_REQUEST_TIMEOUT, NULL);
-    } else if (piece->blocks != 0) {
-        s3_piece_move(piece, CLIENT_WRITE);
-        return;
-    }
-    s3_piece_put(piece);
+    s3_hash_piece(piece);
 }
 
 void s3_put_add(struct s3_request *r, struct slice data)
@@ -236,6 +252,7 @@ void s3_put_add(struct s3_request *r, struct slice data)
         return;
     }
     if (is_inline(r)) {
+        s3_sums_add(&r->body.sums, data.base, data.len);
         memcpy(r->bytes + r->body.len - data.len, data.base, data.len);
         return;
     }

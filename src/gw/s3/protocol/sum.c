@@ -48,20 +48,26 @@ void s3_sums_deinit(struct s3_sums *s)
     }
 }
 
-void s3_sums_add(struct s3_sums *s, const void *data, size_t len)
+void s3_sums_add_to(struct s3_sums *s, unsigned kinds, const void *data, size_t len)
 {
     if (len == 0)
         return;
-    if (is_wanted(s, S3_CRC32))
+    kinds &= s->kinds;
+    if ((kinds & 1u << S3_CRC32) != 0)
         s->crc32 = crc_ieee(s->crc32, data, len);
-    if (is_wanted(s, S3_CRC32C))
+    if ((kinds & 1u << S3_CRC32C) != 0)
         s->crc32c = crc32c(s->crc32c, data, len);
-    if (is_wanted(s, S3_CRC64NVME))
+    if ((kinds & 1u << S3_CRC64NVME) != 0)
         s->crc64 = crc_nvme(s->crc64, data, len);
     for (unsigned kind = 0; kind < S3_SUM_COUNT; kind++) {
-        if (s->hash[kind] != NULL)
+        if ((kinds & 1u << kind) != 0 && s->hash[kind] != NULL)
             check(gnutls_hash(s->hash[kind], data, len) == 0);
     }
+}
+
+void s3_sums_add(struct s3_sums *s, const void *data, size_t len)
+{
+    s3_sums_add_to(s, s->kinds, data, len);
 }
 
 /* A CRC is a big-endian number of info.len bytes. */

@@ -48,6 +48,8 @@ struct s3_sums {
 void s3_sums_init(struct s3_sums *s, unsigned kinds);
 void s3_sums_deinit(struct s3_sums *s); /* may be called twice */
 void s3_sums_add(struct s3_sums *s, const void *data, size_t len);
+/* Only to those among `kinds`. Different kinds may be added to by different threads at once. */
+void s3_sums_add_to(struct s3_sums *s, unsigned kinds, const void *data, size_t len);
 
 /* The digest of all that was added; info.len bytes. Once for each kind, then nothing is added. */
 void s3_sums_end(struct s3_sums *s, enum s3_sum_kind kind, uint8_t digest[S3_SUM_MAX]);

@@ -169,10 +169,12 @@ static void deliver(struct s3_request *r, struct slice data)
     enum s3_error error = S3_OK;
 
     b->len += data.len;
-    s3_sums_add(&b->sums, data.base, data.len);
-    if (r->op->body == S3_BODY_DATA)
+    if (r->op->body == S3_BODY_DATA) {
         s3_put_add(r, data);
-    else if (b->xml != NULL)
+        return;
+    }
+    s3_sums_add(&b->sums, data.base, data.len);
+    if (b->xml != NULL)
         error = s3_xml_feed(b->xml, data.base, data.len);
     else if (b->document != NULL && b->len > document_max(r))
         error = S3_MESSAGE_TOO_LONG;
@@ -248,11 +250,16 @@ static enum s3_error compare(struct s3_request *r)
     return compare_sum(b, r->put.sum_kind, sum);
 }
 
-void s3_body_end(struct s3_request *r)
+enum s3_step s3_body_end(struct s3_request *r)
 {
     struct s3_body *b = &r->body;
-    enum s3_error error = b->is_chunked ? s3_chunked_end(&b->chunked) : S3_OK;
 
+    s3_put_end(r);
+    if (r->error != S3_OK)
+        return S3_REFUSED;
+    if (!s3_hash_is_idle(r))
+        return S3_WAIT;
+    enum s3_error error = b->is_chunked ? s3_chunked_end(&b->chunked) : S3_OK;
     for (enum s3_sum_kind kind = 0; kind < S3_SUM_COUNT; kind++) {
         if ((b->sums_wanted & 1u << kind) != 0)
             s3_sums_end(&b->sums, kind, b->digests[kind]);
@@ -265,8 +272,5 @@ void s3_body_end(struct s3_request *r)
         b->tree = s3_xml_tree((struct slice){b->document, b->len}, r->route->root);
         error = b->tree != NULL ? S3_OK : S3_MALFORMED_XML;
     }
-    if (error != S3_OK)
-        s3_refuse(r, error, NULL);
-    else if (r->op->body == S3_BODY_DATA)
-        s3_put_end(r);
+    return error == S3_OK ? S3_GO_ON : s3_refuse(r, error, NULL);
 }

@@ -303,9 +303,9 @@ static enum MHD_Result take_body(struct s3_request *r, const char *data, size_t 
 static enum MHD_Result run(struct s3_request *r)
 {
     if (r->phase == S3_PHASE_BODY) {
+        if (r->error == S3_OK && s3_body_end(r) == S3_WAIT)
+            return sleep_until_woken(r);
         r->phase = S3_PHASE_RUN;
-        if (r->error == S3_OK)
-            s3_body_end(r);
     }
     if (r->is_asking || s3_audit_must_wait(r))
         return sleep_until_woken(r);
