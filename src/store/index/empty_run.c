@@ -6,11 +6,11 @@
  * store_find_empty_run(): finds out which objects exist in a *run* of evenly spaced object numbers.
  * Callers use it to find the holes of an image.
  *
- * Resident objects (those in the in-memory index) are looked up one by one, from the lowest to the
- * highest of the image, except in regions whose counter shows that they have none (usage.h). The
- * other objects are found by their *markers*, the keys of the on-disk tree that list a layer's
- * objects by *lane*, a slice of the pool's placement hash (paged/key.h). The lanes of a run's
- * objects repeat, so a layer takes one seek for each lane, plus one for each object that is found.
+ * Resident objects (those in the in-memory index) are looked up one by one, but only in the regions
+ * that have any: one step passes all that lies between two of those (regions.h). The other objects
+ * are found by their *markers*, the keys of the on-disk tree that list a layer's objects by *lane*,
+ * a slice of the pool's placement hash (paged/key.h). The lanes of a run's objects repeat, so a
+ * layer takes one seek for each lane, plus one for each object that is found.
  *
  * A run of consecutive objects touches all lanes. It seeks only in those that have markers of the
  * layer, and so learns where the layer's next marker is, however far away. A published tree never
@@ -45,20 +45,20 @@ static void run_give_up(struct store_run *run)
 
 static void run_scan_resident(struct store *s, const struct root_use *root, struct store_run *run)
 {
-    for (uint64_t i = 0, lookups = 0; i < run->count; lookups++) {
+    struct region_span span = {0};
+
+    for (uint64_t i = 0, lookups = 0; i < run->count;) {
         const struct store_id id = run_object(run, run->first.image, i);
-        if (id.object > root->highest)
+        if ((i == 0 || id.object > span.last) && !regions_find(&root->regions, id.object, &span))
             return;
-        if (run->bits == NULL && lookups == run->lookups)
-            run->count = (uint32_t)i;
-        else if (id.object < root->lowest)
-            i += (root->lowest - id.object - 1) / run->stride + 1;
-        else if (*usage_region(s, &id) == 0)
-            i += (REGION_OBJECTS - id.object % REGION_OBJECTS + run->stride - 1) / run->stride;
+        if (id.object < span.first)
+            i += least_of((span.first - id.object - 1) / run->stride + 1, run->count);
         else if (run->is_one_layer ? object_find(s, &id) != NULL : object_exists(s, &id))
             run_mark(run, i++);
         else
             i++;
+        if (run->bits == NULL && ++lookups >= run->lookups)
+            run_mark(run, i);
     }
 }
 

@@ -18,7 +18,6 @@
 enum {
     BUCKETS_MIN = 1024,
     BUCKETS_PER_OBJECT_MAX = 4,
-    OBJECT_MEMORY = 256, /* typically */
 };
 
 void index_init(struct store *s)
@@ -39,14 +38,7 @@ void index_init(struct store *s)
 
 void index_size(struct store *s)
 {
-    uint64_t objects = s->super.blocks / (s->super.object_size / STORE_BLOCK), count = BUCKETS_MIN;
-
-    if (s->config.memory != 0 && objects > s->config.memory / OBJECT_MEMORY)
-        objects = s->config.memory / OBJECT_MEMORY;
-    while (count < objects && count < 1 << 28)
-        count *= 2;
     trees_open(s);
-    usage_size(s, count);
 }
 
 uint32_t object_handle(const struct store *s, const struct object *o)

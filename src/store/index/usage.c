@@ -4,24 +4,12 @@
 
 #include "store/index/lookup.h"
 
-enum { REGIONS_MIN = 1024, BUCKETS_PER_REGION = 8 };
-
 void usage_init(struct store *s)
 {
     s->usage = mem_zalloc(sizeof(*s->usage));
     hash_init(&s->usage->images, 64);
     hash_init(&s->usage->roots, 64);
     list_init(&s->usage->all_roots);
-}
-
-void usage_size(struct store *s, uint64_t buckets)
-{
-    struct usage *u = s->usage;
-    const uint64_t share = buckets / BUCKETS_PER_REGION;
-    const uint64_t count = share > REGIONS_MIN ? share : REGIONS_MIN;
-
-    u->regions = mem_zalloc(count * sizeof(*u->regions));
-    u->regions_mask = count - 1;
 }
 
 void usage_free(struct store *s)
@@ -32,11 +20,11 @@ void usage_free(struct store *s)
         struct root_use *root = container_of(l, struct root_use, in_all);
         while (!list_empty(&root->images))
             free(container_of(list_pop(&root->images), struct image_use, in_root));
+        regions_clear(&root->regions);
         free(root);
     }
     hash_deinit(&u->images);
     hash_deinit(&u->roots);
-    free(u->regions);
     free(u);
 }
 
@@ -45,14 +33,7 @@ uint64_t usage_bytes(const struct store *s)
     const struct usage *u = s->usage;
 
     return u->images.count * sizeof(struct image_use) + u->roots.count * sizeof(struct root_use) +
-           (u->regions_mask + 1) * sizeof(*u->regions);
-}
-
-uint32_t *usage_region(const struct store *s, const struct store_id *id)
-{
-    const struct store_id region = {id->image, id->object / REGION_OBJECTS};
-
-    return &s->usage->regions[object_key(&region) & s->usage->regions_mask];
+           regions_bytes(u->regions_count);
 }
 
 /* ---- Roots and images ---- */
@@ -72,7 +53,6 @@ struct root_use *usage_get_root(struct store *s, uint64_t image, uint32_t pool)
         return root;
     root = mem_zalloc(sizeof(*root));
     root->pool = placement_get_pool(s, pool);
-    root->lowest = UINT64_MAX;
     list_init(&root->images);
     list_init(&root->in_all);
     list_push(&s->usage->all_roots, &root->in_all);
@@ -85,6 +65,7 @@ static void root_release(struct store *s, struct root_use *root)
 {
     if (!list_empty(&root->images) || root->kind == STORE_ROOT_IMAGE)
         return;
+    check(root->regions.top == NULL && root->regions.heads == 0);
     list_remove(&root->in_all);
     hash_remove(&s->usage->roots, &root->by_id);
     free(root);
@@ -132,11 +113,7 @@ void usage_add(struct store *s, const struct store_id *id, uint64_t pg)
     if (image == NULL)
         image = image_create(s, usage_get_root(s, id->image, (uint32_t)(pg >> 32)), id->image);
     image->resident++;
-    if (id->object < image->root->lowest)
-        image->root->lowest = id->object;
-    if (id->object > image->root->highest)
-        image->root->highest = id->object;
-    ++*usage_region(s, id);
+    s->usage->regions_count += regions_add(&image->root->regions, id->object);
 }
 
 void usage_remove(struct store *s, const struct store_id *id)
@@ -144,7 +121,7 @@ void usage_remove(struct store *s, const struct store_id *id)
     struct image_use *image = usage_find_image(s, id->image);
     struct root_use *root = image->root;
 
-    --*usage_region(s, id);
+    s->usage->regions_count -= regions_remove(&root->regions, id->object);
     image->resident--;
     check(image->resident > 0 || image->is_stored || image->slots == 0);
     image_release(s, image);

@@ -9,13 +9,12 @@
 #ifndef STORE_INDEX_USAGE_H
 #define STORE_INDEX_USAGE_H
 
+#include "store/index/regions.h"
 #include "store/internal.h"
 #include "store/paged/catalog_row.h"
 
 enum usage_kind { USAGE_OBJECT, USAGE_TOMBSTONE, USAGE_BLANK /* it only ever had dedup records */ };
 enum tally_kind { TALLY_STORED, TALLY_PAGED_OUT, TALLY_KINDS };
-
-enum { REGION_OBJECTS = 1024 }; /* consecutive objects, in all layers */
 
 static inline enum usage_kind usage_kind_of(bool deleted, uint64_t version)
 {
@@ -29,7 +28,7 @@ struct root_use {
     struct list images;
     struct pool_use *pool; /* that of its first object */
     uint64_t paged_out;
-    uint64_t lowest, highest;  /* no object outside these numbers has been resident */
+    struct regions regions;    /* of its resident objects */
     enum store_root_kind kind; /* unknown until it matters */
 };
 
@@ -50,17 +49,13 @@ struct image_use {
 struct usage {
     struct hash images, roots;
     struct list all_roots;
-    uint32_t *regions; /* resident objects in all regions that share a hash */
-    uint64_t regions_mask;
+    uint64_t regions_count; /* of all roots */
 };
 
 void usage_init(struct store *s);
-/* Sizes the regions for so many buckets of objects. */
-void usage_size(struct store *s, uint64_t buckets);
 void usage_free(struct store *s);
 uint64_t usage_bytes(const struct store *s);
 
-uint32_t *usage_region(const struct store *s, const struct store_id *id);
 struct image_use *usage_find_image(const struct store *s, uint64_t image);
 struct root_use *usage_find_root(const struct store *s, uint64_t image);
 struct root_use *usage_get_root(struct store *s, uint64_t image, uint32_t pool);

@@ -262,6 +262,81 @@ static void a_hole_beyond_all_objects_takes_no_lookups(void **state)
     model_deinit(&m);
 }
 
+/* Goes from object to object of one layer, with few look-ups for each, and returns how many it has met. */
+static uint32_t objects_behind_gaps(struct model *m, uint64_t layer)
+{
+    uint64_t at = model_first_object(layer);
+    uint32_t met = 0;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct expected *e = &m->objects[i];
+        if (e->id.image != layer || e->version == 0)
+            continue;
+        struct store_run run = {.first = {layer, at},
+                                .stride = 1,
+                                .count = UINT32_MAX,
+                                .lookups = 3 * REGION_OBJECTS,
+                                .is_one_layer = true,
+                                .wake = &m->wake,
+                                .count_min = 1};
+        while (!store_find_empty_run(m->w.store, &run))
+            model_await_wake(m);
+        assert_int_equal(at + run.count, e->id.object);
+        at = e->id.object + 1;
+        met++;
+    }
+    return met;
+}
+
+static void a_hole_between_objects_takes_no_lookups(void **state)
+{
+    static const uint64_t spacings[] = {700, 1000000007, (uint64_t)3 << STORE_FILE_SHIFT};
+    (void)state;
+
+    for (size_t i = 0; i < COUNT_OF(spacings); i++) {
+        struct model m = {.count = 120, .turn = 4, .memory = AMPLE, .spacing = spacings[i]};
+        model_init(&m, 5);
+        for (uint32_t k = 0; k < m.count; k++)
+            model_write(&m, &m.objects[k * 7 % m.count], STORE_ZERO);
+        model_drain(&m);
+        for (int is_paged = 0; is_paged < 2; is_paged++) {
+            for (uint32_t k = 0; k < MODEL_IMAGES; k++)
+                assert_int_equal(objects_behind_gaps(&m, m.objects[k].id.image), 20);
+            model_checkpoint(&m);
+        }
+        model_deinit(&m);
+    }
+}
+
+static void regions_are_found_in_order_while_objects_come_and_go(void **state)
+{
+    enum { PLACES = 300, APART = 3 * REGION_OBJECTS };
+    uint32_t objects[PLACES] = {0};
+    struct regions r = {0};
+    struct region_span span;
+    struct prng prng;
+    (void)state;
+
+    prng_init(&prng, 3);
+    for (uint32_t step = 0; step < 20000; step++) {
+        const uint64_t i = prng_below(&prng, PLACES),
+                       from = prng_below(&prng, (uint64_t)PLACES * APART);
+        if (objects[i] > 0 && prng_below(&prng, 4) != 0)
+            assert_int_equal(regions_remove(&r, i * APART), --objects[i] == 0);
+        else
+            assert_int_equal(regions_add(&r, i * APART), objects[i]++ == 0);
+        uint64_t next = from / APART + (from % APART >= REGION_OBJECTS);
+        while (next < PLACES && objects[next] == 0)
+            next++;
+        assert_int_equal(regions_find(&r, from, &span), next < PLACES);
+        assert_true(next == PLACES || span.first == next * APART);
+    }
+    regions_clear(&r);
+    assert_false(
+        regions_add(&r, (uint64_t)9 << STORE_FILE_SHIFT)); /* a small file takes no memory */
+    assert_false(regions_find(&r, UINT64_MAX - 1, &span));
+}
+
 static void a_listing_does_not_read_all_of_a_deleted_image(void **state)
 {
     struct model m = {.count = 36000, .turn = 1, .memory = AMPLE, .gone_image = 1};
@@ -380,6 +455,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_listing_does_not_read_all_of_a_deleted_image),
         cmocka_unit_test(a_few_changes_among_many_objects_take_few_page_reads),
         cmocka_unit_test(a_hole_beyond_all_objects_takes_no_lookups),
+        cmocka_unit_test(a_hole_between_objects_takes_no_lookups),
+        cmocka_unit_test(regions_are_found_in_order_while_objects_come_and_go),
     };
 
     if (argc > 1)
