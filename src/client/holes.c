@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "meta/level.h"
 
 /*
  * Skips holes when a range of many objects is zeroed, as when a new disk is formatted or a file is
@@ -17,6 +18,10 @@
  * it knows of every write that was acknowledged before the query. It does not report an object that
  * is being written. Such objects, and those of an OSD that does not reply or is not asked, are
  * zeroed by ordinary writes, which wait until their PG serves them.
+ *
+ * A reply has a bit for each of a few GiB of objects. For a longer range, each primary also tells its
+ * *gap*: how far all of its PGs are empty. If every PG's primary does so, by the same map as ours,
+ * the shortest gap is passed at once.
  *
  * Operations take turns, so that one with much to zero does not delay one with nothing to do. A
  * turn ends at the last object that the replies cover, or after TURN_PARTS requests. The replies
@@ -86,7 +91,10 @@ void client_holes_see_write(struct client_lane *l, const struct client_op *op)
         return;
     const uint64_t last = object_last(op), end = h->first + h->count;
     uint64_t i = op->file << META_FILE_SHIFT | op->offset / op->handle->object_size;
-    for (i = i < h->first ? h->first : i; i <= last && i < end; i++)
+    i = i < h->first ? h->first : i;
+    if (i <= last && i - h->first < h->gap && RULE(own_writes_end_gap))
+        h->gap = (uint32_t)(i - h->first);
+    for (; i <= last && i < end; i++)
         h->written[(i - h->first) / 8] |= (uint8_t)(1u << ((i - h->first) % 8));
 }
 
@@ -102,23 +110,26 @@ void client_holes_forget(struct client_lane *l, const struct client_handle *hand
 
 /* ---- Asking ---- */
 
-static void ask_take_answer(struct client_holes *h, const struct holes_ask *a)
+/* Returns the gap that it tells. */
+static uint32_t ask_take_answer(struct client_holes *h, const struct holes_ask *a)
 {
     const struct slice body = a->call.reply_body;
-    const bool is_whole = a->call.status == 0 && body.len == WIRE_HOLES_ANSWER;
+    const bool has_gap = body.len == WIRE_HOLES_FAR_ANSWER;
+    const bool is_whole = a->call.status == 0 && (has_gap || body.len == WIRE_HOLES_ANSWER);
     const uint32_t looked = is_whole ? get_u32(body.base) : 0;
     const uint32_t stay_ms = is_whole ? get_u32((const uint8_t *)body.base + 4) : 0;
 
     if (looked == 0 || looked > h->count || a->call.reply_data_len != (looked + 7) / 8)
-        return;
+        return 0;
     if (get_u32((const uint8_t *)body.base + 8) != crc32c(0, a->answer, (looked + 7) / 8))
-        return;
+        return 0;
     for (uint32_t i = 0; i < (looked + 7) / 8; i++)
         h->holes[i] |= a->answer[i];
     if (looked < h->known)
         h->known = looked;
     if (stay_ms != 0 && stay_ms <= WIRE_PEN_STAY_MS)
         h->stay_ns = h->asked_ns + stay_ms * NS_PER_MS;
+    return has_gap ? get_u32((const uint8_t *)body.base + 12) : 0;
 }
 
 static void ask_on_answer(struct rpc_call *call)
@@ -127,7 +138,9 @@ static void ask_on_answer(struct rpc_call *call)
     struct client_holes *h = &a->lane->holes;
 
     a->in_flight = false;
-    ask_take_answer(h, a);
+    const uint32_t gap = ask_take_answer(h, a);
+    if (gap < h->gap && (gap > 0 || RULE(all_answers_for_gap)))
+        h->gap = gap;
     if (--h->asks_left == 0)
         client_lane_wake(a->lane);
 }
@@ -137,7 +150,7 @@ static void ask_start(struct client_lane *l, struct holes_ask *a, const struct m
     const struct client_holes *h = &l->holes;
     const uint32_t flag = RULE(fresh_local_holes) ? client_fresh_flag(h->op->handle, osd->id) : 0;
     const struct wire_osd_holes body = {h->op->handle->id, h->first, h->op->handle->epoch,
-                                        h->count | flag};
+                                        h->count | flag | (h->gap > 0 ? WIRE_HOLES_FAR : 0)};
 
     a->lane = l;
     if (a->answer == NULL)
@@ -172,6 +185,13 @@ static void holes_make_asks(struct client_lane *l)
         h->asks[i].is_due = false;
 }
 
+static const struct map_osd *leader_of(const struct map *map, const struct map_pg *pg)
+{
+    const struct map_osd *osd = pg->active ? map_osd(map, pg->primary) : NULL;
+
+    return osd != NULL && osd->up ? osd : NULL;
+}
+
 /* Who leads none of the pool's PGs has nothing to say, and may not be reached: nobody waits for it. */
 static uint32_t holes_find_leaders(struct client_lane *l)
 {
@@ -181,13 +201,28 @@ static uint32_t holes_find_leaders(struct client_lane *l)
     uint32_t count = 0;
 
     for (; pg != NULL && pg < map->pgs + map->pgs_count && pg->id >> 32 == pool; pg++) {
-        const struct map_osd *osd = pg->active ? map_osd(map, pg->primary) : NULL;
-        if (osd == NULL || !osd->up || l->holes.asks[osd - map->osds].is_due)
+        const struct map_osd *osd = leader_of(map, pg);
+        if (osd == NULL || l->holes.asks[osd - map->osds].is_due)
             continue;
         l->holes.asks[osd - map->osds].is_due = true;
         count++;
     }
     return count;
+}
+
+/* No PG is left out, and the nodes know the question. */
+static bool gap_can_be_told(const struct client_lane *l)
+{
+    const struct map *map = l->client->map;
+    const struct map_pg *pg = map_pg(map, (uint64_t)l->pool << 32);
+
+    if (pg == NULL || (map->level < META_LEVEL_FAR_HOLES && RULE(level_of_gap)))
+        return false;
+    for (; pg < map->pgs + map->pgs_count && pg->id >> 32 == l->pool; pg++) {
+        if (leader_of(map, pg) == NULL && RULE(all_leaders_for_gap))
+            return false;
+    }
+    return true;
 }
 
 static void holes_ask(struct client_lane *l)
@@ -202,6 +237,8 @@ static void holes_ask(struct client_lane *l)
     const uint32_t enough = 4 * h->op->passed + leaders * WORTH_OBJECTS;
     if (h->op->passed != 0 && h->count > enough)
         h->count = h->known = enough;
+    if (h->count == WIRE_HOLES_MAX && gap_can_be_told(l))
+        h->gap = UINT32_MAX; /* each answer lowers it */
     h->asks_left = leaders;
     h->asked_ns = loop_now(l->client->loop);
     for (uint32_t i = 0; i < l->client->map->osds_count; i++) {
@@ -231,9 +268,10 @@ static uint64_t object_last_queued(const struct client_op *op)
 static bool turn_is_known(const struct client_lane *l, const struct client_op *op)
 {
     const struct client_holes *h = &l->holes;
+    const uint32_t known = h->gap > h->known ? h->gap : h->known;
 
     return op->handle == h->handle && object_next(op) >= h->first &&
-           object_next(op) - h->first < h->known && (op->order <= h->order || holes_stay(l, op));
+           object_next(op) - h->first < known && (op->order <= h->order || holes_stay(l, op));
 }
 
 /* It goes on where the last one ended, and more may follow. */
@@ -269,17 +307,22 @@ static void turn_begin(struct client_lane *l, const struct client_op *op)
     h->order = l->client->order_last;
     h->first = object_next(op);
     h->count = h->known = turn_count(l, op);
+    h->gap = 0;
     h->stay_ns = 0;
     memset(h->holes, 0, sizeof(h->holes));
     memset(h->written, 0, sizeof(h->written));
     holes_ask(l);
 }
 
-/* The next object from `i` on that may hold something, or the end of what is known. */
+/* The next object from `i` on that may hold something, or the end of what is known, gap included. */
 static uint64_t holes_end(const struct client_holes *h, uint64_t i)
 {
     uint32_t bits;
 
+    check(h->asks_left == 0);
+    i = i < h->gap ? h->gap : i;
+    if (i >= h->known)
+        return i;
     while (i < h->known && ((bits = h->holes[i / 8] & ~h->written[i / 8]) >> (i % 8) & 1) != 0)
         i += i % 8 == 0 && bits == UINT8_MAX ? 8 : 1;
     return i < h->known ? i : h->known;

@@ -240,6 +240,7 @@ struct client_holes {
     uint64_t first;                     /* object */
     uint32_t count;                     /* so many are asked about, */
     uint32_t known;                     /* … and so many were looked at */
+    uint32_t gap;                       /* so many in a row are holes, perhaps far more */
     uint32_t cut;                       /* parts that this turn has got */
     uint32_t asks_count, asks_left;
     struct holes_ask *asks;              /* for each OSD of the map */

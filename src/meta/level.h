@@ -34,6 +34,7 @@ enum {
     META_LEVEL_NEW_KEYS = 6,    /* a rotation replaces the keys of disks and objects too */
     META_LEVEL_LOSS_TABLES = 6, /* PGs in doubt, lost pages and missed objects have tables */
     META_LEVEL_BATCHES = 6,     /* sub-writes to one member share a call */
+    META_LEVEL_FAR_HOLES = 6,   /* one question passes a hole of any length */
     META_LEVEL_OLDEST = 5,      /* the lowest at which this program serves */
     META_LEVEL_LAST = 6
 };

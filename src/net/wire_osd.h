@@ -59,6 +59,9 @@
  * Its data has a bit for each of those, lowest first. It is set if the object's PG is served here, no
  * block of the object is there, and nobody is changing that. So whoever asks all OSDs knows of every
  * hole; of the others nothing is said.
+ * With the flag WIRE_HOLES_FAR in the count (feature level 6), the answer's body goes on:
+ *   12 u32 the *gap*: of so many objects from the first on, whatever the count, all are holes that the OSD
+ *          leads by the map of the header's revision; 0 if the OSD cannot tell
  *
  * Body of OSD_EXTENTS: what have these objects of one PG, and what has changed?
  *    0 as of OSD_READ, of the first object, from its beginning to its end
@@ -167,6 +170,8 @@ enum {
     WIRE_HOLES_SIZE = 24,
     WIRE_HOLES_MAX = 32768, /* objects that one question is about */
     WIRE_HOLES_ANSWER = 12,
+    WIRE_HOLES_FAR = 1 << 17, /* above WIRE_OSD_FRESH */
+    WIRE_HOLES_FAR_ANSWER = 16,
     WIRE_NEAR_LEN_MAX = 128 << 10,
     WIRE_PEN_SIZE = 12,
     WIRE_PEN_STAY_MS = 50, /* what an answer promises at most */

@@ -1,6 +1,7 @@
 #include "osd/holes.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/crc32c.h"
 #include "base/mark.h"
@@ -29,6 +30,9 @@
  * flight, even of zeros, may be in our index and on no other member yet. An object that is not
  * reported as a hole may hold anything.
  *
+ * The store is first asked for the *gap*: how far it is to the image's next object, in any PG. Only
+ * objects behind the gap are looked up. A client may ask for the gap itself, and then passes it at once.
+ *
  * A store whose index is not all in memory loads no object for this. It scans *markers*, the index
  * keys that list objects by layer, and an object without a marker in any layer is a hole.
  *
@@ -38,6 +42,9 @@
  */
 
 enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
+/* In index pages, a gap may take a seek for each of thousands of lanes. It is sought only for so many
+ * objects, and leaves the columns half of the question's time. */
+enum { GAP_WORTH_OBJECTS = 4096, GAP_MS = 250 };
 
 static bool holes_are_known(struct osd *o, uint64_t id, uint64_t image)
 {
@@ -101,18 +108,26 @@ struct holes {
     const struct map_pool *pool;
     uint64_t head, first;
     uint32_t count, period;
-    bool is_empty;                       /* no block of the whole image is here */
+    uint32_t looks;                      /* objects that the answer may cover behind the gap */
+    uint32_t reach, gap;                 /* how far a gap is sought; how far it goes */
+    bool tells_gap;                      /* it was asked for, and we may speak for all our PGs */
     uint64_t reigns;                     /* a hash of the epochs of the known columns */
     uint64_t known[WIRE_HOLES_MAX / 64]; /* the columns that we may speak for */
 };
 
 /* What the markers say. */
 struct holes_scan {
-    struct layer_scan scan;
+    struct layer_scan gap, scan;
+    bool has_gap;
     uint32_t column;
     uint64_t marked[WIRE_HOLES_MAX / 64]; /* of this column */
     uint64_t absent[WIRE_HOLES_MAX / 64]; /* of the question */
 };
+
+static struct layer_range holes_layers(const struct holes *q)
+{
+    return (struct layer_range){.tops = {q->head}};
+}
 
 static uint32_t holes_columns(const struct holes *q)
 {
@@ -132,8 +147,7 @@ static void holes_plan(struct osd *o, const struct wire_osd_holes *h, struct hol
     q->pool = map_pool(o->map, q->image->pool);
     q->period = map_pool_period(q->pool);
     q->head = store_layer(q->image->root, q->image->head);
-    q->is_empty = q->image->head == 0 && q->pool->data_shards == 0 &&
-                  store_image_blocks(o->store, q->head) == 0;
+    q->reach = q->count;
     for (uint32_t i = 0; i < holes_columns(q); i++) {
         const uint64_t pg = map_pg_of(q->pool, q->image, q->first + i);
         if (!holes_are_known(o, pg, q->head))
@@ -143,18 +157,88 @@ static void holes_plan(struct osd *o, const struct wire_osd_holes *h, struct hol
         lookups += column_length(q, i);
     }
     const uint32_t looks = objects_at_once(o, q->head);
-    if (lookups > looks && !q->is_empty)
-        q->count = (uint32_t)((uint64_t)q->count * looks / lookups);
+    q->looks = lookups > looks ? (uint32_t)((uint64_t)q->count * looks / lookups) : q->count;
+}
+
+/* `revision`: of the client's map. */
+static void holes_plan_far(struct osd *o, struct holes *q, uint64_t revision)
+{
+    q->tells_gap =
+        layer_range_is_known(o, holes_layers(q), q->pool->id, revision) || !RULE(all_pgs_for_gap);
+    if (q->tells_gap)
+        q->reach = (uint32_t)MIN(UINT32_MAX, UINT64_MAX - q->first);
+}
+
+static struct store_run gap_run(const struct holes *q, uint32_t lookups)
+{
+    return (struct store_run){.first.object = q->first,
+                              .stride = 1,
+                              .count = q->reach,
+                              .count_min = q->looks,
+                              .lookups = lookups};
+}
+
+static uint32_t gap_in_memory(struct osd *o, const struct holes *q)
+{
+    struct store_run run = gap_run(q, LOOKUPS_MAX);
+
+    run.first.image = q->head;
+    return store_find_empty_run(o->store, &run) ? run.count : 0;
+}
+
+/* False: not yet. */
+static bool gap_in_pages(struct osd *o, const struct holes *q, struct layer_scan *gap)
+{
+    struct osd_parked *parked = o->resumed;
+
+    if (q->reach < GAP_WORTH_OBJECTS ||
+        loop_now(o->loop) >= parked->arrival_ns + GAP_MS * NS_PER_MS) {
+        gap->run.count = 0;
+        return true;
+    }
+    if (gap->run.wake == NULL) {
+        *gap = (struct layer_scan){holes_layers(q), gap_run(q, objects_at_once(o, q->head))};
+        gap->run.wake = &parked->task;
+    }
+    return layer_scan_step(o, gap);
+}
+
+static void holes_take_gap(struct holes *q, uint32_t gap)
+{
+    check(gap <= q->reach);
+    q->gap = gap;
+    q->count = (uint32_t)MIN(q->count, (uint64_t)gap + q->looks);
+}
+
+/* A write that is under way may not be in the store yet. */
+static uint32_t gap_before_uses(const struct osd *o, const struct holes *q)
+{
+    uint64_t gap = q->gap;
+
+    for (uint64_t i = 0; o->objects.count > 0 && i <= o->objects.mask; i++) {
+        for (const struct hash_link *l = o->objects.buckets[i]; l != NULL; l = l->next) {
+            const struct store_id *id = &container_of(l, const struct osd_by_id, link)->id;
+            if (id->image == q->image->root && id->object >= q->first && RULE(uses_end_gap))
+                gap = MIN(gap, id->object - q->first);
+        }
+    }
+    return (uint32_t)gap;
 }
 
 /* NULL: not yet. If it takes too long, nothing is said of the remaining columns. */
-static const uint64_t *holes_scan(struct osd *o, const struct holes *q)
+static const uint64_t *holes_scan(struct osd *o, struct holes *q)
 {
-    const struct layer_range layers = {.tops = {q->head}};
+    const struct layer_range layers = holes_layers(q);
     struct osd_parked *parked = o->resumed;
-    struct holes_scan *s =
-        osd_parked_state(parked, layer_range_hash(o, layers) ^ q->reigns ^ q->period, sizeof(*s));
+    const uint64_t name = mix64(layer_range_hash(o, layers) ^ q->reach) ^ q->reigns ^ q->period;
+    struct holes_scan *s = osd_parked_state(parked, name, sizeof(*s));
 
+    s->has_gap = s->has_gap || gap_in_pages(o, q, &s->gap);
+    if (!s->has_gap)
+        return NULL;
+    holes_take_gap(q, s->gap.run.count);
+    if (q->gap >= q->count)
+        return s->absent;
     for (; s->column < holes_columns(q) && !osd_parked_is_overdue(parked); s->column++) {
         const uint32_t count = column_length(q, s->column);
         if (!osd_has_block(q->known, s->column))
@@ -183,7 +267,7 @@ static void holes_find(struct osd *o, const struct holes *q, const uint64_t *abs
         if (!osd_has_block(q->known, i))
             continue;
         for (uint32_t k = i; k < q->count; k += q->period) {
-            const bool is_empty = q->is_empty || (absent != NULL && osd_has_block(absent, k));
+            const bool is_empty = k < q->gap || (absent != NULL && osd_has_block(absent, k));
             if (is_hole(o, &(struct store_id){q->head, q->first + k}, is_empty))
                 bits[k / 8] |= (uint8_t)(1u << (k % 8));
         }
@@ -212,18 +296,23 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
     struct wire_osd_holes h;
     struct holes q;
     const uint64_t *absent = NULL;
-    uint8_t body[WIRE_HOLES_ANSWER];
+    uint8_t body[WIRE_HOLES_FAR_ANSWER];
 
     if (req->body.len != WIRE_HOLES_SIZE || req->data_len != 0) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
     wire_osd_holes_get(req->body.base, &h);
-    h.count &= ~(uint32_t)WIRE_OSD_FRESH; /* fresh.c has seen to that */
+    const bool is_far = (h.count & WIRE_HOLES_FAR) != 0;
+    h.count &= ~(uint32_t)(WIRE_HOLES_FAR | WIRE_OSD_FRESH); /* fresh.c has seen to the latter */
     int result = holes_admit(o, &h);
     if (result == 0)
         holes_plan(o, &h, &q);
-    if (result == 0 && o->resumed != NULL && !q.is_empty && (absent = holes_scan(o, &q)) == NULL) {
+    if (result == 0 && is_far)
+        holes_plan_far(o, &q, req->revision);
+    if (result == 0 && o->resumed == NULL)
+        holes_take_gap(&q, gap_in_memory(o, &q));
+    if (result == 0 && o->resumed != NULL && (absent = holes_scan(o, &q)) == NULL) {
         o->resumed->is_suspended = true;
         return;
     }
@@ -239,6 +328,8 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
         .count = looked,
         .pen_stays_ms = holes_promise(o, h.image),
         .data_crc = crc32c(0, bits, (looked + 7) / 8),
+        .has_gap = is_far,
+        .gap = q.tells_gap ? gap_before_uses(o, &q) : 0,
     };
     req->status = 0;
     req->reply_body = wire_holes_reply_encode(reply, body); /* so short, it is copied */

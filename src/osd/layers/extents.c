@@ -317,26 +317,6 @@ static struct extents_survey *survey_in_pages(const struct extents *e,
 
 /* ---- How far all of our PGs are empty ---- */
 
-/* We may speak for each PG of the pool that the client's map gives us. */
-static bool leads_all(const struct extents *e, uint64_t revision)
-{
-    struct osd *o = e->pg->osd;
-    const struct map *m = o->map;
-    const struct map_pg *row = map_pg(m, (uint64_t)e->pool->id << 32);
-
-    if (revision != m->revision || row == NULL || e->pg->view.primary != o->config.id)
-        return false;
-    for (; row < m->pgs + m->pgs_count && row->id >> 32 == e->pool->id; row++) {
-        if (row->primary != o->config.id)
-            continue;
-        const struct osd_pg *pg = osd_pg_find(o, row->id);
-        if (pg == NULL || pg->view.epoch != row->epoch || !osd_pg_acting(pg) || !osd_leased(pg) ||
-            osd_pg_damaged_layer(pg, e->shown) != 0 || osd_pg_damaged_layer(pg, e->since) != 0)
-            return false;
-    }
-    return true;
-}
-
 /* An object that we only have a replica of ends the gap too, as its primary would. False: not yet. */
 static bool gap_find(const struct extents *e, const struct wire_osd_extents *q, uint64_t revision,
                      uint32_t *count)
@@ -351,7 +331,8 @@ static bool gap_find(const struct extents *e, const struct wire_osd_extents *q, 
                             .lookups = GAP_LOOKUPS_MAX};
 
     *count = 0;
-    if (!leads_all(e, revision) || q->io.object > UINT64_MAX - q->reach ||
+    if (e->pg->view.primary != o->config.id || q->io.object > UINT64_MAX - q->reach ||
+        !layer_range_is_known(o, layers, e->pool->id, revision) ||
         (parked != NULL && osd_parked_is_overdue(parked)))
         return true;
     if (parked == NULL) {

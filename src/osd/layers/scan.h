@@ -28,6 +28,9 @@ uint64_t layer_range_pop(const struct osd *o, struct layer_range *range);
 uint64_t layer_range_below(const struct osd *o, struct layer_range range, uint64_t layer);
 /* It changes when a map changes the range's layers. A scan must then begin again. */
 uint64_t layer_range_hash(const struct osd *o, struct layer_range range);
+/* We may speak for these layers in each PG of the pool that we lead by the map of this revision. */
+bool layer_range_is_known(struct osd *o, struct layer_range range, uint32_t pool,
+                          uint64_t revision);
 
 /*
  * The caller sets `layers`, and of `run` the first object, stride, count, wake and either bits or

@@ -68,15 +68,18 @@ struct wire_holes_reply {
     uint32_t count;        /* of the objects that were looked at */
     uint32_t pen_stays_ms; /* for how long the image's write lease does not move; 0: unknown */
     uint32_t data_crc;
+    bool has_gap; /* the question has the flag WIRE_HOLES_FAR */
+    uint32_t gap;
 };
 
 static inline struct slice wire_holes_reply_encode(struct wire_holes_reply m,
-                                                   uint8_t out[WIRE_HOLES_ANSWER])
+                                                   uint8_t out[WIRE_HOLES_FAR_ANSWER])
 {
     put_u32(out, m.count);
     put_u32(out + 4, m.pen_stays_ms);
     put_u32(out + 8, m.data_crc);
-    return (struct slice){out, WIRE_HOLES_ANSWER};
+    put_u32(out + 12, m.gap);
+    return (struct slice){out, m.has_gap ? WIRE_HOLES_FAR_ANSWER : WIRE_HOLES_ANSWER};
 }
 
 struct wire_extents_reply {

@@ -17,6 +17,7 @@ enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT };
 static uint8_t page[4096], disk[WORLD_SIZE];
 static uint8_t damage;   /* to the third byte of an answer, on its way */
 static uint32_t stay_ms; /* that OSDs promise: who serves the first object */
+static uint32_t gap;     /* that an OSD tells, if it is asked */
 
 /* The call in flight to this OSD of that kind; fails if there is none. */
 static uint32_t call_of(const struct world *w, uint16_t kind, uint32_t osd)
@@ -44,7 +45,7 @@ static void answer(struct world *w, uint32_t osd, uint32_t looked, uint64_t ther
 {
     struct rpc_call *c = world_take_call(w, call_of(w, WIRE_OSD_HOLES, osd));
     struct wire_osd_holes h;
-    uint8_t body[WIRE_HOLES_ANSWER], *bits = c->data_buf;
+    uint8_t body[WIRE_HOLES_FAR_ANSWER], *bits = c->data_buf;
 
     wire_osd_holes_get(c->body.base, &h);
     assert_true(c->data_buf_size >= (looked + 7) / 8);
@@ -58,11 +59,13 @@ static void answer(struct world *w, uint32_t osd, uint32_t looked, uint64_t ther
     put_u32(body, looked);
     put_u32(body + 4, w->pgs[world_pg_number(0)].primary == osd ? stay_ms : 0);
     put_u32(body + 8, crc32c(0, bits, (looked + 7) / 8));
+    put_u32(body + 12, gap);
     if (damage != 0)
         bits[2] ^= damage;
     c->status = 0;
     c->answered = true;
-    c->reply_body = (struct slice){body, sizeof(body)};
+    c->reply_body =
+        (struct slice){body, (h.count & WIRE_HOLES_FAR) != 0 ? sizeof(body) : WIRE_HOLES_ANSWER};
     c->reply_data_len = (looked + 7) / 8;
     c->done(c);
     world_run(w);
@@ -258,6 +261,114 @@ static void where_much_is_there_less_is_asked_about(void **state)
     wire_osd_holes_get(w.calls[call_of(&w, WIRE_OSD_HOLES, 1)]->body.base, &h);
     assert_in_range(h.count, h.first, 5 * h.first);
     world_deinit(&w);
+}
+
+/* ---- Gaps ---- */
+
+enum { FAR = 1000000, DISK_OBJECTS = 10 * FAR }; /* objects */
+
+static void begin_huge(struct world *w)
+{
+    world_init(w);
+    w->image.size = (uint64_t)DISK_OBJECTS * WORLD_OBJECT;
+    world_publish(w);
+    assert_int_equal(client_image_open(w->client, "disk", &w->disk), 0);
+}
+
+static struct wire_osd_holes question_to(const struct world *w, uint32_t osd)
+{
+    struct wire_osd_holes h;
+
+    wire_osd_holes_get(w->calls[call_of(w, WIRE_OSD_HOLES, osd)]->body.base, &h);
+    return h;
+}
+
+/* It calls its first 64 objects holes, and tells this gap. */
+static void answer_gap(struct world *w, uint32_t osd, uint32_t count)
+{
+    gap = count;
+    answer(w, osd, 64, 0);
+}
+
+static void the_shortest_gap_is_passed_at_once(void **state)
+{
+    struct client_op op;
+    struct world w;
+
+    (void)state;
+    begin_huge(&w);
+    world_start(&w, &op, CLIENT_ZERO, 0, w.image.size, NULL);
+    for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
+        answer_gap(&w, osd, osd == 2 ? FAR : 2 * FAR);
+    assert_int_equal(question_to(&w, 1).first, FAR);
+    for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
+        answer_gap(&w, osd, UINT32_MAX);
+    assert_int_equal(w.calls_count, 0);
+    assert_int_equal(w.done_count, 1);
+    assert_int_equal(op.result, 0);
+    assert_int_equal(op.len, w.image.size);
+    world_deinit(&w);
+}
+
+static void a_gap_needs_every_answer(void **state)
+{
+    struct client_op op;
+    struct world w;
+
+    (void)state;
+    begin_huge(&w);
+    world_start(&w, &op, CLIENT_ZERO, 0, w.image.size, NULL);
+    answer_gap(&w, 1, FAR);
+    world_answer(&w, call_of(&w, WIRE_OSD_HOLES, 2), -EIO, true);
+    answer_gap(&w, 3, FAR);
+    assert_true(answer_zeros(&w) != 0);
+    assert_int_equal(question_to(&w, 1).first, 64);
+    world_deinit(&w);
+}
+
+static void a_gap_ends_at_our_own_write(void **state)
+{
+    struct client_op op, write;
+    struct world w;
+
+    (void)state;
+    begin_huge(&w);
+    world_start(&w, &op, CLIENT_ZERO, 0, w.image.size, NULL);
+    world_start(&w, &write, CLIENT_WRITE, (uint64_t)FAR * WORLD_OBJECT, sizeof(page), page);
+    for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
+        answer_gap(&w, osd, 2 * FAR);
+    assert_int_equal(question_to(&w, 1).first, FAR);
+    world_deinit(&w);
+}
+
+static void assert_no_gap_is_asked_for(struct world *w)
+{
+    struct client_op op;
+
+    world_publish(w);
+    world_start(w, &op, CLIENT_ZERO, 0, w->image.size, NULL);
+    assert_int_equal(question_to(w, 1).count, WIRE_HOLES_MAX);
+    world_deinit(w);
+}
+
+static void a_gap_needs_a_primary_for_every_pg(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin_huge(&w);
+    w.pgs[1].active = false;
+    assert_no_gap_is_asked_for(&w);
+}
+
+static void nodes_of_the_previous_release_are_asked_for_no_gap(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin_huge(&w);
+    w.map.level = META_LEVEL_OLDEST;
+    assert_no_gap_is_asked_for(&w);
 }
 
 /* Whoever begins after a question may know of a write that its answers do not tell. */
@@ -546,6 +657,11 @@ int main(void)
         cmocka_unit_test(zeros_go_only_where_something_may_be),
         cmocka_unit_test(an_answer_that_was_damaged_on_its_way_makes_no_hole),
         cmocka_unit_test(where_much_is_there_less_is_asked_about),
+        cmocka_unit_test(the_shortest_gap_is_passed_at_once),
+        cmocka_unit_test(a_gap_needs_every_answer),
+        cmocka_unit_test(a_gap_ends_at_our_own_write),
+        cmocka_unit_test(a_gap_needs_a_primary_for_every_pg),
+        cmocka_unit_test(nodes_of_the_previous_release_are_asked_for_no_gap),
         cmocka_unit_test(who_says_nothing_gets_zeros),
         cmocka_unit_test(who_looks_at_less_is_asked_again),
         cmocka_unit_test(nobody_else_waits_for_zeros_of_many_objects),

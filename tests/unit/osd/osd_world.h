@@ -346,8 +346,10 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
         return false;
     const bool is_there =
         world->version != 0 && (!run->is_one_layer || store_has_image(s, run->first.image));
+    const uint64_t gap = world->object - run->first.object;
+    const bool knows_gap = world->is_sparse && run->stride == 1 && pages.unknown == 0;
     if (run->bits == NULL && (is_there || pages.unknown != 0))
-        run->count = 0;
+        run->count = !knows_gap ? 0 : gap < run->count ? (uint32_t)gap : run->count;
     for (uint64_t i = 0; run->bits != NULL && i < run->count; i++) {
         const struct store_id id = {run->first.image, run->first.object + i * run->stride};
         run->bits[i / 64] |= (uint64_t)(world_object(&id, &object) || pages.unknown != 0)

@@ -11,6 +11,7 @@ static struct request *ask(uint64_t first, uint32_t count)
 
     wire_osd_holes_put(r->body, &h);
     r->req.body.len = WIRE_HOLES_SIZE;
+    r->req.revision = world->client_revision;
     world_handle(&r->req);
     assert_true(r->answered);
     return r;
@@ -42,6 +43,9 @@ static void what_has_no_block_is_a_hole(void **state)
     begin();
     assert_int_equal(holes(), ~(1ull << THERE));
     world->present = 0; /* a tombstone, or all of it was zeroed */
+    if (pages.is_cold)  /* its marker does not show that */
+        assert_int_equal(holes(), ~(1ull << THERE));
+    pages.is_cold = false;
     assert_int_equal(holes(), UINT64_MAX);
 }
 
@@ -83,6 +87,7 @@ static void what_is_being_written_is_no_hole(void **state)
     world->present = 0;
     assert_int_equal(holes(), UINT64_MAX - 1);
     answer_write(0);
+    pages.is_cold = false; /* its tombstone is in memory */
     assert_int_equal(holes(), UINT64_MAX);
 }
 
@@ -119,11 +124,73 @@ static void one_question_does_not_hold_up_others(void **state)
     uint32_t looked = get_u32(r->answer);
     assert_in_range(looked, 1000, 5000);
     assert_int_equal(r->req.reply_data_len, (looked + 7) / 8);
-    world->present = 0; /* nor is there anything else of the image */
+    world->version = 0; /* nor is there anything else of the image */
     assert_int_equal(get_u32(ask(3, WIRE_HOLES_MAX)->answer), WIRE_HOLES_MAX);
-    world->present = 1;
+    world->version = osd_version(4, 7);
     world->pool.pg_count = 16; /* of which we have one */
     assert_int_equal(get_u32(ask(3, WIRE_HOLES_MAX)->answer), WIRE_HOLES_MAX);
+}
+
+static void objects_before_the_next_one_take_no_lookups(void **state)
+{
+    (void)state;
+    begin();
+    world->object = 20000;
+    const struct request *r = ask(0, WIRE_HOLES_MAX);
+    assert_in_range(get_u32(r->answer), 21000, 25000);
+    assert_int_equal(r->req.reply_body.len, WIRE_HOLES_ANSWER);
+    for (uint32_t i = 0; i < get_u32(r->answer); i++)
+        assert_int_equal(r->data[i / 8] >> (i % 8) & 1, i != world->object);
+    assert_int_equal(get_u32(ask(20001, WIRE_HOLES_MAX)->answer), WIRE_HOLES_MAX);
+}
+
+static uint32_t gap_from(uint64_t first)
+{
+    const struct request *r = ask(first, WIRE_HOLES_MAX | WIRE_HOLES_FAR);
+
+    assert_int_equal(r->status, 0);
+    assert_int_equal(r->req.reply_body.len, WIRE_HOLES_FAR_ANSWER);
+    return get_u32(r->answer + 12);
+}
+
+static void a_gap_goes_to_the_next_object(void **state)
+{
+    (void)state;
+    begin();
+    world->client_revision = world->map.revision;
+    world->object = 1000000000;
+    assert_int_equal(gap_from(7), world->object - 7);
+    assert_int_equal(gap_from(world->object), 0);
+    assert_int_equal(gap_from(world->object + 1), UINT32_MAX);
+    pages.unknown = 1;
+    assert_int_equal(gap_from(7), 0);
+}
+
+static void a_gap_is_told_for_all_pgs_or_for_none(void **state)
+{
+    (void)state;
+    begin();
+    world->client_revision = world->map.revision + 1;
+    assert_int_equal(gap_from(THERE + 1), 0);
+    world->client_revision = world->map.revision;
+    assert_int_equal(gap_from(THERE + 1), UINT32_MAX);
+    world_run(4000); /* the leases run out */
+    assert_int_equal(gap_from(THERE + 1), 0);
+}
+
+static void a_gap_ends_at_what_is_being_written(void **state)
+{
+    (void)state;
+    begin();
+    world->client_revision = world->map.revision;
+    world->object = 0;
+    client_io(WIRE_OSD_ZERO, 1, 0, STORE_BLOCK);
+    world->version = 0; /* the store does not have it */
+    assert_int_equal(gap_from(0), 0);
+    assert_int_equal(gap_from(1), UINT32_MAX);
+    answer_write(0);
+    world->version = 0;
+    assert_int_equal(gap_from(0), UINT32_MAX);
 }
 
 static void what_is_not_to_be_asked_is_refused(void **state)
@@ -184,6 +251,10 @@ int main(void)
         TEST(others_pgs_are_not_spoken_of),
         TEST(objects_around_the_last_place_are_not_spoken_of),
         TEST(one_question_does_not_hold_up_others),
+        TEST(objects_before_the_next_one_take_no_lookups),
+        TEST(a_gap_goes_to_the_next_object),
+        TEST(a_gap_is_told_for_all_pgs_or_for_none),
+        TEST(a_gap_ends_at_what_is_being_written),
         TEST(what_is_not_to_be_asked_is_refused),
         TEST(holes_stay_with_the_pen_unless_a_snapshot_could_come_back),
     };
