@@ -121,6 +121,7 @@ struct nvme_queue {
     struct pool requests_pool;
     struct list requests, replies, finished, sending;
     struct list window; /* the pieces of reads that began recently, oldest first */
+    struct loop_timer window_timer;
     uint32_t window_bytes;
     uint32_t ops_count;
     uint64_t admitted_end; /* of the last command, in the image */

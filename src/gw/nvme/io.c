@@ -44,13 +44,16 @@ static void window_leave(struct nvme_queue *q, struct nvme_piece *p)
     list_remove(&p->window_link);
 }
 
-/* A queue that waits for the window is woken by its next result or send, or else by its tick. */
+/* A queue that waits for the window is woken by its next send, or else by the timer. */
 static bool window_make_room(struct nvme_queue *q)
 {
     while (q->window_bytes >= NVME_READ_WINDOW) {
         struct nvme_piece *oldest = container_of(q->window.next, struct nvme_piece, window_link);
-        if (nvme_queue_now(q) - oldest->started_ns < NVME_READ_WINDOW_MS * NS_PER_MS)
+        const uint64_t leaves_ns = oldest->started_ns + NVME_READ_WINDOW_MS * NS_PER_MS;
+        if (nvme_queue_now(q) < leaves_ns) {
+            loop_timer_start(q->server->loop, &q->window_timer, leaves_ns);
             return false;
+        }
         window_leave(q, oldest);
     }
     return true;

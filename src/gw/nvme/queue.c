@@ -212,6 +212,7 @@ void nvme_queue_close(struct nvme_queue *q)
     nvme_auth_abandon(q);
     visitor_stop(&q->visitor);
     gw_buffer_stop_waiting(&q->share);
+    loop_timer_stop(q->server->loop, &q->window_timer);
     gw_socket_close(&q->socket);
     nvme_queue_wake(q);
 }
@@ -329,7 +330,6 @@ static uint32_t count_while(bool condition, uint32_t ms)
 void nvme_queue_tick(struct nvme_queue *q)
 {
     const bool awaits_buffer = gw_share_is_waiting(&q->share);
-    const bool awaits_window = q->current != NULL && q->current->opcode == NVME_READ;
     const bool awaits_pen =
         queue_is_for_io(q) && q->controller->session.lease == SESSION_LEASE_ASKED;
 
@@ -343,10 +343,15 @@ void nvme_queue_tick(struct nvme_queue *q)
         q->filling_ms > HOST_STALL_MS ||
         (!q->socket.is_receiving && loop_conn_is_over(q->socket.conn)))
         nvme_queue_close(q);
-    else if (awaits_buffer || awaits_window || queue_is_connecting(q))
+    else if (awaits_buffer || queue_is_connecting(q))
         nvme_queue_wake(q);
     if (q->id == 0 && q->controller != NULL)
         nvme_controller_tick(q->controller);
+}
+
+static void queue_on_window_timer(struct loop_timer *t)
+{
+    nvme_queue_wake(container_of(t, struct nvme_queue, window_timer));
 }
 
 struct nvme_queue *nvme_queue_create(struct nvme_server *s, struct loop_conn *socket)
@@ -362,6 +367,7 @@ struct nvme_queue *nvme_queue_create(struct nvme_server *s, struct loop_conn *so
     list_init(&q->finished);
     list_init(&q->sending);
     list_init(&q->window);
+    loop_timer_init(&q->window_timer, queue_on_window_timer);
     pool_init(&q->requests_pool, NVME_DEPTH_MAX, sizeof(struct nvme_request), 64);
     loop_conn_peer(socket, &q->peer);
     gw_socket_init(&q->socket, s->loop, socket, &q->task, q->rx, sizeof(q->rx));

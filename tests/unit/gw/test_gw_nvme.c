@@ -108,7 +108,7 @@ static void reads_beyond_the_window_wait_for_earlier_ones(void **arg)
 static void reads_that_hang_leave_the_window(void **arg)
 {
     read_two_windows(*arg);
-    world_run(NVME_READ_WINDOW_MS + NVME_TICK_MS);
+    world_run(NVME_READ_WINDOW_MS);
     assert_int_equal(gw_buffers_bytes(&world.buffers), 2 * NVME_READ_WINDOW);
 }
 
