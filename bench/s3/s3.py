@@ -114,6 +114,10 @@ def compare(stack: ExitStack, home: Path) -> None:
     measure(servers, [row for row in ROWS if ARGS.min_size <= row[1] <= ARGS.max_size])
 
 
+def medians(rounds: list[tuple[float, float]]) -> tuple[float, float]:
+    return statistics.median(rate for rate, _ in rounds), statistics.median(cpu for _, cpu in rounds)
+
+
 def measure(servers: list[Server], rows: list[tuple[str, int, int]]) -> None:
     figures = defaultdict(list)
     for turn in range(ARGS.rounds):
@@ -124,7 +128,7 @@ def measure(servers: list[Server], rows: list[tuple[str, int, int]]) -> None:
     print(f"| request | bytes | in flight | {first}, per second | {second} | ratio | {first}, CPU µs | {second} | ratio |")
     print("|---" * 9 + "|")
     for row in rows:
-        (rate, cpu), (new_rate, new_cpu) = (map(statistics.median, zip(*figures[row, name])) for name in (first, second))
+        (rate, cpu), (new_rate, new_cpu) = medians(figures[row, first]), medians(figures[row, second])
         print(f"| {row[0].upper()} | {row[1]:,} | {row[2]} | {rate:,.1f} | {new_rate:,.1f} | {new_rate / rate:.2f} "
               f"| {cpu:,.0f} | {new_cpu:,.0f} | {new_cpu / cpu:.2f} |", flush=True)
 
