@@ -468,7 +468,6 @@ void freed_pop(struct freed_queue *q);
 
 /* index.c */
 void index_init(struct store *s);
-void index_size(struct store *s); /* once the superblock is known */
 void index_deinit(struct store *s);
 
 static inline struct object *object_at(const struct store *s, uint32_t handle)

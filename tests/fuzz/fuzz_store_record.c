@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "store/log/replay.h"
 #include "store/paged/space.h"
+#include "store/paged/trees.h"
 
 enum {
     BLOCKS = 4096, /* of the device */
@@ -58,7 +59,7 @@ static struct store *store_make(void)
     s->tail = s->tail_durable = 1;
     index_init(s);
     store_limits(s);
-    index_size(s);
+    trees_open(s);
     return s;
 }
 

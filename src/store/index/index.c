@@ -36,11 +36,6 @@ void index_init(struct store *s)
     s->buckets_mask = BUCKETS_MIN - 1;
 }
 
-void index_size(struct store *s)
-{
-    trees_open(s);
-}
-
 uint32_t object_handle(const struct store *s, const struct object *o)
 {
     return slab_handle(&s->objects, o);

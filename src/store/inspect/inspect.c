@@ -11,6 +11,7 @@
 #include "store/legacy/legacy.h"
 #include "store/paged/space.h"
 #include "store/paged/stable.h"
+#include "store/paged/trees.h"
 #include "store/log/parity.h"
 #include "store/index/usage.h"
 
@@ -288,7 +289,7 @@ static void inspect_make_index(struct inspect *in)
     s->scratch = mem_alloc_aligned(RECORD_BYTES_MAX, 64);
     index_init(s);
     store_limits(s);
-    index_size(s);
+    trees_open(s);
     tree_cache_set_limit(s->tree_cache, s->config.memory);
     in->s = s;
     in->replay.s = s;

@@ -551,7 +551,7 @@ static void recover_read_log(struct recovery *r)
         return;
     }
     store_limits(r->s);
-    index_size(r->s);
+    trees_open(r->s);
     if (scan_init(&r->scan, &r->s->super) < 0) {
         recover_see_failed(r, -ENOMEM);
         return;
