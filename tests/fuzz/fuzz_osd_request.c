@@ -3,9 +3,9 @@
  * store that does everything at once. Nothing may be read or written out of bounds, each request is
  * answered exactly once, and no check may fail. Three OSDs of four have a shard in the first PG, not a copy.
  *
- * Input: a byte each for the kind, the epoch, the length of the data, and by how much the body is
- * cut or longer; then (place, value) pairs that spoil a well-formed request of that kind. With the
- * kind's highest bit set the rest of the input is the body instead.
+ * Input: a byte each for the kind, the epoch and revision, the length of the data, and by how much
+ * the body is cut or longer; then (place, value) pairs that spoil a well-formed request of that kind.
+ * With the kind's highest bit set the rest of the input is the body instead.
  */
 
 #include <errno.h>
@@ -22,6 +22,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);
 
 enum { PG_EPOCH = 5, WAITING_MAX = 64, INPUTS_PER_OSD = 64, IMAGE = 7, BODY_MAX = 4352 };
+enum { REVISION = 2 }; /* of the map in which the PGs are active */
 
 #define PG_PRIMARY (1ull << 32) /* this OSD alone is in it */
 #define PG_MEMBER  (2ull << 32) /* another OSD leads it */
@@ -110,7 +111,7 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
     if (object_version != 0 && run->bits != NULL)
         memset(run->bits, UINT8_MAX, (run->count + 7) / 8);
     else if (object_version != 0)
-        run->count = 0;
+        run->count = inputs % 3 == 0 ? run->count / 2 : 0;
     return true;
 }
 
@@ -409,7 +410,7 @@ static void publish(bool active)
     pools[1].data_shards = shard != 0 ? 2 : 0;
     pgs[1].holders_count = shard != 0 ? 3 : 0;
     osds[0].life = osd->life;
-    map.revision = active ? 2 : 1;
+    map.revision = active ? REVISION : REVISION - 1;
     feed->on_map(feed, &map);
     settle();
 }
@@ -597,7 +598,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return WIRE_FENCE_SIZE;
     }
     if (kind == WIRE_OSD_HOLES) {
-        struct wire_osd_holes h = {.image = IMAGE, .count = 100};
+        const uint32_t count = inputs % 2 == 0 ? 100 : WIRE_HOLES_MAX | WIRE_HOLES_FAR;
+        struct wire_osd_holes h = {.image = IMAGE, .count = count};
         wire_osd_holes_put(p, &h);
         return WIRE_HOLES_SIZE;
     }
@@ -687,6 +689,7 @@ static void request_make(struct rpc_request *req, const uint8_t *input, size_t s
     req->from_incarnation = 1;
     req->pg = client && req->kind != WIRE_OSD_ROWS && !is_near(req->kind) ? PG_PRIMARY : PG_MEMBER;
     req->epoch = (uint32_t)(PG_EPOCH + (input[1] % 8 == 7 ? 1 : 0));
+    req->revision = REVISION - (input[1] % 8 == 6); /* gaps are told only by the same map */
     req->data_len = data_len + (uint32_t)(input[2] % 4) * STORE_BLOCK;
     req->data = req->data_len > 0 ? page : NULL;
     req->body.len = len;

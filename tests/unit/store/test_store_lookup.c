@@ -337,6 +337,45 @@ static void regions_are_found_in_order_while_objects_come_and_go(void **state)
     assert_false(regions_find(&r, UINT64_MAX - 1, &span));
 }
 
+/* The spans from `from` on move ahead, and one of them has the object. */
+static void assert_spans_reach(const struct regions *r, uint64_t from, uint64_t object)
+{
+    struct region_span span;
+
+    do {
+        assert_true(regions_find(r, from, &span));
+        assert_true(span.first <= object && span.last >= from);
+        from = span.last + 1;
+    } while (span.last < object);
+}
+
+static void no_object_at_the_edge_of_a_head_or_region_is_passed(void **state)
+{
+    const uint64_t file = (uint64_t)1 << STORE_FILE_SHIFT;
+    const uint64_t edges[] = {
+        0, HEAD_OBJECTS - 1, HEAD_OBJECTS, REGION_OBJECTS - 1, REGION_OBJECTS, file - 1};
+    const uint64_t bases[] = {0, UINT64_MAX - 3 * file + 1}; /* the first files, and the last */
+    uint64_t places[3 * COUNT_OF(edges)];
+    (void)state;
+
+    for (size_t b = 0; b < COUNT_OF(bases); b++) {
+        for (size_t i = 0; i < COUNT_OF(places); i++)
+            places[i] = bases[b] + i / COUNT_OF(edges) * file + edges[i % COUNT_OF(edges)];
+        for (size_t pair = 0; pair < COUNT_OF(places) * COUNT_OF(places); pair++) {
+            const size_t sought = pair / COUNT_OF(places), other = pair % COUNT_OF(places);
+            struct regions r = {0};
+            regions_add(&r, places[sought]);
+            regions_add(&r, places[other]);
+            for (size_t from = 0; from <= sought; from++)
+                assert_spans_reach(&r, places[from], places[sought]);
+            regions_remove(&r, places[other]);
+            assert_spans_reach(&r, bases[b], places[sought]);
+            regions_remove(&r, places[sought]);
+            assert_false(regions_find(&r, 0, &(struct region_span){0}));
+        }
+    }
+}
+
 static void a_listing_does_not_read_all_of_a_deleted_image(void **state)
 {
     struct model m = {.count = 36000, .turn = 1, .memory = AMPLE, .gone_image = 1};
@@ -457,6 +496,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_hole_beyond_all_objects_takes_no_lookups),
         cmocka_unit_test(a_hole_between_objects_takes_no_lookups),
         cmocka_unit_test(regions_are_found_in_order_while_objects_come_and_go),
+        cmocka_unit_test(no_object_at_the_edge_of_a_head_or_region_is_passed),
     };
 
     if (argc > 1)
