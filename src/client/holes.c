@@ -19,9 +19,9 @@
  * is being written. Such objects, and those of an OSD that does not reply or is not asked, are
  * zeroed by ordinary writes, which wait until their PG serves them.
  *
- * A reply has a bit for each of a few GiB of objects. For a longer range, each primary also tells its
- * *gap*: how far all of its PGs are empty. If every PG's primary does so, by the same map as ours,
- * the shortest gap is passed at once.
+ * A reply has a bit for each of up to WIRE_HOLES_MAX objects. For a longer range, each primary also
+ * tells its *gap*: how far all of its PGs are empty. If every PG's primary does so, by the same map
+ * as ours, the shortest gap is passed at once.
  *
  * Operations take turns, so that one with much to zero does not delay one with nothing to do. A
  * turn ends at the last object that the replies cover, or after TURN_PARTS requests. The replies

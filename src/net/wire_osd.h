@@ -60,8 +60,8 @@
  * block of the object is there, and nobody is changing that. So whoever asks all OSDs knows of every
  * hole; of the others nothing is said.
  * With the flag WIRE_HOLES_FAR in the count (feature level 6), the answer's body goes on:
- *   12 u32 the *gap*: of so many objects from the first on, whatever the count, all are holes that the OSD
- *          leads by the map of the header's revision; 0 if the OSD cannot tell
+ *   12 u32 the *gap*, which may exceed the count: among so many objects from the first on, the PGs that the
+ *          OSD leads have only holes. 0 if it cannot tell, or its map is not of the header's revision
  *
  * Body of OSD_EXTENTS: what have these objects of one PG, and what has changed?
  *    0 as of OSD_READ, of the first object, from its beginning to its end

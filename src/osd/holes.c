@@ -42,9 +42,11 @@
  */
 
 enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
-/* In index pages, a gap may take a seek for each of thousands of lanes. It is sought only for so many
- * objects, and leaves the columns half of the question's time. */
-enum { GAP_WORTH_OBJECTS = 4096, GAP_MS = 250 };
+/* In index pages, finding a gap may take a seek for each of thousands of lanes. */
+enum {
+    GAP_WORTH_OBJECTS = 4096, /* a question about fewer goes without a gap */
+    GAP_MS = 250,             /* then it is given up, so that the columns have half of the time */
+};
 
 static bool holes_are_known(struct osd *o, uint64_t id, uint64_t image)
 {
@@ -210,7 +212,7 @@ static void holes_take_gap(struct holes *q, uint32_t gap)
     q->count = (uint32_t)MIN(q->count, (uint64_t)gap + q->looks);
 }
 
-/* A write that is under way may not be in the store yet. */
+/* Any use ends the gap, since a write that is under way may not be in the store yet. */
 static uint32_t gap_before_uses(const struct osd *o, const struct holes *q)
 {
     uint64_t gap = q->gap;

@@ -807,7 +807,7 @@ bool store_is_quiet(const struct store *s);
 bool store_has_image(struct store *s, uint64_t image);
 /*
  * Of `count` objects, `stride` apart: how many in a row are in no layer of the image's family, not even as a tombstone or
- * a write in flight? It stops early after `lookups`; one passes the whole distance between two objects that are far apart.
+ * a write in flight? It stops early after `lookups`. A long distance between two objects takes few of them.
  *
  * `stride` is a multiple of the pool's period. True: `count` has
  * been lowered to the answer, which holds now, and ends before any unknown object. False: call again with
