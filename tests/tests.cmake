@@ -47,7 +47,7 @@ foreach(source ${store_tests})
   set_property(TARGET ${name} PROPERTY LINK_LIBRARIES marked_store skerry_sim PkgConfig::CMOCKA)
 endforeach()
 add_dependencies(test_store_mutants test_store_adopt test_store_aside test_store_behind test_store_geometry test_store_parity test_store_sums test_store_tree)
-add_dependencies(test_store_mutants test_store_checkpoint test_store_flip_paged test_store_lookup test_store_migration test_store_space)
+add_dependencies(test_store_mutants test_store_checkpoint test_store_flip_paged test_store_layers test_store_lookup test_store_migration test_store_space)
 add_dependencies(test_store_mutants test_store_basic test_store_crash test_store_defrag test_store_fault) # it runs them
 if(HAVE_VERBS)
   add_library(mock_verbs SHARED tests/unit/io/mock_verbs.c)

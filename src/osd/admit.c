@@ -201,14 +201,16 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
     return admit_look(pg, req, io);
 }
 
-/* A snapshot may add a layer while the request waits, so all layers must be known, and their absence too. */
-int osd_admit_parked_object(struct osd_pg *pg, const struct wire_osd_io *io)
+/* A snapshot may add a layer while the request waits, so no layer of the object may be unknown. */
+int osd_admit_parked_object(struct osd_pg *pg, const struct rpc_request *req,
+                            const struct wire_osd_io *io)
 {
-    const struct store_id id = {io->head, io->object};
+    const int result = osd_layers_peek(pg->osd, io, osd_access_of(req, io, pg->code.k != 0));
 
-    if (store_peek(pg->osd->store, &id) == 0)
-        return 0;
-    return osd_pg_acting(pg) ? osd_pg_meets_unknown(pg, &id) : -EAGAIN;
+    if (result == 0 || result == -EAGAIN) /* a new map wants other layers */
+        return result;
+    return osd_pg_acting(pg) ? osd_pg_meets_unknown(pg, &(struct store_id){io->head, io->object})
+                             : -EAGAIN;
 }
 
 /* ---- Writes ---- */
@@ -415,7 +417,7 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
     if (result == 0 && io->is_read_only)
         result = -EROFS;
     if (result == 0)
-        result = osd_admit_object(pg, io);
+        result = osd_admit_object(pg, req, io);
     if (result == 0 && admit_is_nothing(pg, req, io))
         result = admit_answers(req);
     if (result == 0 && admit_trims_later(pg, req, io))

@@ -37,11 +37,13 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
                     struct osd_space_grant *space);
 
 /* The object may be looked up. A request for an unknown object is always parked first. */
-int osd_admit_parked_object(struct osd_pg *pg, const struct wire_osd_io *io);
+int osd_admit_parked_object(struct osd_pg *pg, const struct rpc_request *req,
+                            const struct wire_osd_io *io);
 
-static inline int osd_admit_object(struct osd_pg *pg, const struct wire_osd_io *io)
+static inline int osd_admit_object(struct osd_pg *pg, const struct rpc_request *req,
+                                   const struct wire_osd_io *io)
 {
-    return pg->osd->resumed != NULL ? osd_admit_parked_object(pg, io) : 0;
+    return pg->osd->resumed != NULL ? osd_admit_parked_object(pg, req, io) : 0;
 }
 
 /* The object has a held version in this layer or one below, so its contents are undecided (E19). */

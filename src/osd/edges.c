@@ -37,19 +37,25 @@ static void edge_on_read(struct store_read *r)
 }
 
 /* A snapshot may have been taken while `w` waited, and earlier writes may have gone to the new head. */
-static struct store_id current_head(const struct osd_write *w)
+static int current_head(const struct osd_write *w, struct store_id *head)
 {
     struct wire_osd_io io = w->io;
     uint64_t revision = w->revision;
+    const int result = osd_fence_check_again(w->pg, w->req, &io, &revision);
 
-    (void)osd_fence_check_again(w->osd, &io, &revision); /* write.c acts on a refusal */
-    return osd_head_id(w->osd, &io);
+    if (result == 0)
+        *head = osd_head_id(w->osd, &io);
+    return result;
 }
 
 static void edge_read(struct osd_write *w, struct store_read *r, uint32_t offset)
 {
-    const struct store_id id = current_head(w);
+    struct store_id id;
 
+    if (current_head(w, &id) != 0) {
+        w->merge_result = -EAGAIN; /* unless write.c finds the refusal too */
+        return;
+    }
     *r = (struct store_read){
         .id = id,
         .offset = offset,

@@ -75,8 +75,11 @@ static void see_layers_again(struct wire_osd_io *io, const struct map_image *ima
         io->is_held = then.is_held;
 }
 
-int osd_fence_check_again(const struct osd *o, struct wire_osd_io *io, uint64_t *revision)
+int osd_fence_check_again(const struct osd_pg *pg, const struct rpc_request *req,
+                          struct wire_osd_io *io, uint64_t *revision)
 {
+    const struct osd *o = pg->osd;
+
     if (*revision == o->map->revision || MUTANT(epoch_on_arrival))
         return 0;
     *revision = o->map->revision;
@@ -89,6 +92,9 @@ int osd_fence_check_again(const struct osd *o, struct wire_osd_io *io, uint64_t 
         MARK(client_is_fenced_in_the_queue);
         result = -EPERM;
     }
+    if (result == 0 && RULE(pin_of_new_layers) &&
+        osd_layers_peek(o, io, osd_access_of(req, io, pg->code.k != 0)) != 0)
+        result = -EAGAIN; /* its retry is parked */
     return result;
 }
 

@@ -56,14 +56,28 @@ bool osd_object_is_written(struct osd *o, const struct store_id *id)
 
 static void object_on_loaded(struct store_pin *pin);
 
+static void object_pin(struct osd_object *object, const struct osd_use *u)
+{
+    object->pin = (struct store_pin){.id = object->by_id.id,
+                                     .done = object_on_loaded,
+                                     .reach = u->is_resident ? STORE_NO_LAYER : STORE_ALL_LAYERS,
+                                     .is_background = u->kind == OSD_USE_COPY};
+    object->pin_result = store_pin(object->pg->osd->store, &object->pin);
+}
+
 static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *id,
-                                     bool is_background)
+                                     const struct osd_use *u)
 {
     struct osd *o = pg->osd;
     struct osd_object *object = osd_object_find(o, id);
 
-    if (object != NULL)
+    if (object != NULL) {
+        if (!u->is_resident && object->pin.reach != STORE_ALL_LAYERS && RULE(pin_for_each_use)) {
+            store_unpin(o->store, &object->pin); /* its layers count as pinned for this turn */
+            object_pin(object, u);
+        }
         return object;
+    }
 
     object = pool_get(&o->objects_pool);
     if (object == NULL)
@@ -73,9 +87,7 @@ static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *i
     list_init(&object->active);
     struct store_id turn = turn_of(id);
     osd_by_id_add(&o->objects, &object->by_id, &turn);
-    object->pin =
-        (struct store_pin){.id = turn, .done = object_on_loaded, .is_background = is_background};
-    object->pin_result = store_pin(o->store, &object->pin);
+    object_pin(object, u);
     return object;
 }
 
@@ -133,7 +145,9 @@ static bool object_check_pin(struct osd_object *object)
 {
     if (object->pin_result == -EINPROGRESS)
         return false;
-    const int result = store_peek(object->pg->osd->store, &object->pin.id); /* it may be repaired */
+    /* It may be repaired. */
+    const int result =
+        store_peek_layers(object->pg->osd->store, &object->pin.id, object->pin.reach);
     for (struct list *pos = object->waiting.next, *next; pos != &object->waiting; pos = next) {
         struct osd_use *u = container_of(pos, struct osd_use, link);
         next = pos->next;
@@ -173,7 +187,7 @@ static void object_on_loaded(struct store_pin *pin)
 
 int osd_use_start(struct osd_pg *pg, const struct store_id *id, struct osd_use *u)
 {
-    struct osd_object *object = object_get(pg, id, u->kind == OSD_USE_COPY);
+    struct osd_object *object = object_get(pg, id, u);
 
     if (object == NULL)
         return -EBUSY;

@@ -31,6 +31,7 @@ struct osd_use {
     struct osd_object *object;
     struct list link; /* in object.waiting or object.active */
     bool begun;
+    bool is_resident;     /* its layers are pinned when it starts, so no others are loaded */
     bool accepts_unknown; /* otherwise it is refused with -EBADMSG if a layer may be unknown */
     void (*begin)(struct osd_use *u);              /* its turn has come; this only wakes a task */
     void (*refuse)(struct osd_use *u, int status); /* the reign ended while it waited; likewise */

@@ -1266,6 +1266,7 @@ static void osd_init_opening(struct osd *o, const struct osd_config *config)
                 .may_defrag = osd_may_defrag,
                 .root_kind = osd_root_kind,
                 .pool_of = osd_pool_of,
+                .below = osd_layer_below,
                 .checks_pins = config->checks_pins,
                 .discard = config->discard,
                 .shares_loop = config->shares_loop,

@@ -7,6 +7,7 @@
 #include "net/wire_osd.h"
 #include "osd/batch.h"
 #include "osd/internal.h"
+#include "osd/layers/layers.h"
 #include "osd/object_id.h"
 #include "osd/osd.h"
 #include "osd/pg.h"
@@ -30,6 +31,11 @@ struct osd_parking {
 };
 
 /* ---- What a request needs. A malformed one needs nothing, since its handler refuses it. ---- */
+
+struct need {
+    struct store_id id;
+    enum store_reach reach;
+};
 
 static bool is_query(const struct rpc_request *req)
 {
@@ -59,26 +65,30 @@ static bool is_near_read(const struct rpc_request *req)
 }
 
 /* A client names an image, which may be a clone. */
-static bool object_of_client(const struct osd *o, struct slice body, struct store_id *out)
+static bool need_of_client(struct osd *o, const struct rpc_request *req, struct need *out)
 {
     struct wire_osd_io io;
 
-    if (body.len < WIRE_OSD_IO_SIZE)
+    if (req->body.len < WIRE_OSD_IO_SIZE)
         return false;
-    wire_osd_io_get(body.base, &io);
+    wire_osd_io_get(req->body.base, &io);
     const struct map_image *image = map_image(o->map, io.image);
-    if (image != NULL)
-        *out = (struct store_id){image->root, io.object};
-    return image != NULL;
+    if (image == NULL)
+        return false;
+    osd_see_layers(&io, image);
+    const struct osd_pg *pg = image->head != 0 ? osd_pg_find(o, req->pg) : NULL;
+    const bool may_be_coded = pg == NULL || pg->code.k != 0;
+    out->reach = osd_layers_needed(o, &io, osd_access_of(req, &io, may_be_coded), &out->id);
+    return true;
 }
 
-static bool object_of_sub_write(struct slice body, struct store_id *out)
+static bool need_of_sub_write(struct slice body, struct need *out)
 {
     struct wire_sub_write m;
 
     if (!wire_sub_write_decode(body, &m, NULL))
         return false;
-    *out = m.id;
+    *out = (struct need){m.id, m.kind == WIRE_SUB_ADOPT ? STORE_ALL_LAYERS : STORE_ONE_LAYER};
     return true;
 }
 
@@ -102,33 +112,48 @@ static bool object_of_push(struct slice body, struct store_id *out)
     return true;
 }
 
-static bool object_of_shard_read(struct slice body, struct store_id *out)
+/* The asker's map may be older or newer than ours. */
+static bool view_is_in_chain(const struct osd *o, const struct osd_view *view)
+{
+    uint32_t found = 0;
+
+    for (uint64_t at = view->layers[0].image; at != 0 && found < view->count;
+         at = osd_layer_below(o, at))
+        found += at == view->layers[found].image;
+    return found == view->count;
+}
+
+static bool need_of_shard_read(const struct osd *o, struct slice body, struct need *out)
 {
     struct osd_view view;
 
     if (!wire_shard_read_decode(body, &(struct wire_shard_read){.view = &view}))
         return false;
-    *out = (struct store_id){view.layers[0].image, view.object};
+    out->id = (struct store_id){view.layers[0].image, view.object};
+    out->reach = view.count == 1              ? STORE_ONE_LAYER
+                 : view_is_in_chain(o, &view) ? STORE_CHAIN
+                                              : STORE_ALL_LAYERS;
     return true;
 }
 
-static bool object_of(const struct osd *o, const struct rpc_request *req, struct store_id *out)
+static bool need_of(struct osd *o, const struct rpc_request *req, struct need *out)
 {
+    out->reach = STORE_ALL_LAYERS;
     switch (req->kind) {
     case WIRE_OSD_READ:
     case WIRE_OSD_ROWS:
     case WIRE_OSD_WRITE:
     case WIRE_OSD_ZERO:
-        return object_of_client(o, req->body, out);
+        return need_of_client(o, req, out);
     case WIRE_SUB_WRITE:
-        return object_of_sub_write(req->body, out);
+        return need_of_sub_write(req->body, out);
     case WIRE_FETCH:
-        return object_of_fetch(req->body, out);
+        return object_of_fetch(req->body, &out->id);
     case WIRE_PUSH:
-        return object_of_push(req->body, out);
+        return object_of_push(req->body, &out->id);
     case WIRE_SHARD_READ:
     case WIRE_SHARD_SUM:
-        return object_of_shard_read(req->body, out);
+        return need_of_shard_read(o, req->body, out);
     default:
         return false;
     }
@@ -318,8 +343,8 @@ static bool parked_wants_prefetch(const struct osd_parked *p)
            !has_predecessor(p->osd, p->req, &p->pin.pin.id);
 }
 
-/* `id`: the object of a request that names one. */
-static void parked_start(struct osd *o, struct rpc_request *req, const struct store_id *id)
+/* `need`: of a request that names one object. */
+static void parked_start(struct osd *o, struct rpc_request *req, const struct need *need)
 {
     struct osd_parked *p = pool_get(&o->parking->pool);
 
@@ -331,8 +356,8 @@ static void parked_start(struct osd *o, struct rpc_request *req, const struct st
     task_init(&p->task, parked_step);
     list_init(&p->link);
     list_push(queue_of(o, req), &p->link);
-    if (id != NULL)
-        osd_pin(o, &p->pin, id, pin_kind_of(req), &p->task);
+    if (need != NULL)
+        osd_pin_layers(o, &p->pin, &need->id, need->reach, pin_kind_of(req), &p->task);
     else if (req->kind == WIRE_COMPARE)
         pin_compared(p);
     if (parked_wants_prefetch(p))
@@ -342,20 +367,20 @@ static void parked_start(struct osd *o, struct rpc_request *req, const struct st
 
 bool osd_park(struct osd *o, struct rpc_request *req)
 {
-    struct store_id id;
+    struct need need;
 
     if (is_query(req) || req->kind == WIRE_COMPARE) {
         parked_start(o, req, NULL);
         return true;
     }
-    if (!object_of(o, req, &id))
+    if (!need_of(o, req, &need))
         return false;
-    if (store_peek(o->store, &id) == 0 &&
-        (o->parking->pool.used == 0 || !has_predecessor(o, req, &id))) {
+    if (store_peek_layers(o->store, &need.id, need.reach) == 0 &&
+        (o->parking->pool.used == 0 || !has_predecessor(o, req, &need.id))) {
         count_lookup(o, req, false);
         return false;
     }
-    parked_start(o, req, &id);
+    parked_start(o, req, &need);
     return true;
 }
 

@@ -14,24 +14,35 @@ static void pin_on_loaded(struct store_pin *pin)
     loop_wake(p->osd->loop, p->wake);
 }
 
-int osd_pin(struct osd *o, struct osd_pin *p, const struct store_id *id, enum osd_pin_kind kind,
-            struct task *wake)
+int osd_pin_layers(struct osd *o, struct osd_pin *p, const struct store_id *id,
+                   enum store_reach reach, enum osd_pin_kind kind, struct task *wake)
 {
-    p->wake = wake;
-    if (p->osd != NULL && osd_same_object(&p->pin.id, id))
-        return p->result;
-    osd_unpin(p);
     p->osd = o;
-    p->pin = (struct store_pin){
-        .id = *id, .done = pin_on_loaded, .is_background = kind == OSD_PIN_BACKGROUND};
+    p->wake = wake;
+    p->pin = (struct store_pin){.id = *id,
+                                .done = pin_on_loaded,
+                                .reach = (uint8_t)reach,
+                                .is_background = kind == OSD_PIN_BACKGROUND};
     p->result = store_pin(o->store, &p->pin);
     return p->result;
 }
 
+int osd_pin(struct osd *o, struct osd_pin *p, const struct store_id *id, enum osd_pin_kind kind,
+            struct task *wake)
+{
+    if (p->osd != NULL && osd_same_object(&p->pin.id, id)) {
+        check(p->pin.reach == STORE_ALL_LAYERS);
+        p->wake = wake;
+        return p->result;
+    }
+    osd_unpin(p);
+    return osd_pin_layers(o, p, id, STORE_ALL_LAYERS, kind, wake);
+}
+
 void osd_pin_resident(struct osd *o, struct osd_pin *p, const struct store_id *id)
 {
-    p->osd = NULL;
-    const int result = osd_pin(o, p, id, OSD_PIN_BACKGROUND, NULL);
+    const int result = osd_pin_layers(o, p, id, STORE_NO_LAYER, OSD_PIN_BACKGROUND, NULL);
+
     check(result != -EINPROGRESS);
 }
 

@@ -1,12 +1,15 @@
 /*
  * Pins, which load an object's index entries into memory and keep them there. The store answers a
  * look-up only while those entries are in memory (the object is *resident*), so the OSD pins the
- * object first. A pin covers all layers of the object. There are three ways to get one:
+ * object first. There are three ways to get a pin:
  *
  *   a request        is parked until its objects are resident, and then arrives again (park.h)
  *   an object lock   (struct osd_use) begins when its object is resident, and keeps it so
  *                    (object.c)
  *   other work       embeds a struct osd_pin or osd_pins, and is woken
+ *
+ * A pin covers all layers of the object, except that of a request, which covers only the layers
+ * that it needs (osd_layers_needed()). So no client pays for the other clones of its image.
  *
  * A damaged index makes an object *unknown*. It must then not be looked up, or taken for absent.
  */
@@ -40,7 +43,10 @@ enum osd_pin_kind {
  */
 int osd_pin(struct osd *o, struct osd_pin *p, const struct store_id *id, enum osd_pin_kind kind,
             struct task *wake);
-/* For a handler that looks at its object again later. `p` need not be initialized. */
+/* Pins only some layers. `p` need not be initialized. */
+int osd_pin_layers(struct osd *o, struct osd_pin *p, const struct store_id *id,
+                   enum store_reach reach, enum osd_pin_kind kind, struct task *wake);
+/* For a handler that looks at its layers again later. `p` need not be initialized. */
 void osd_pin_resident(struct osd *o, struct osd_pin *p, const struct store_id *id);
 void osd_unpin(struct osd_pin *p); /* also while it loads, or is not held */
 

@@ -86,7 +86,7 @@ static void load_start(struct osd *o, const struct store_id *id)
         struct prefetch_load *load = &o->prefetcher->loads[i];
         if (load->pin.osd != NULL)
             continue;
-        osd_pin(o, &load->pin, id, OSD_PIN_CLIENT, &load->task);
+        osd_pin_layers(o, &load->pin, id, STORE_ONE_LAYER, OSD_PIN_CLIENT, &load->task);
         load_step(&load->task);
         return;
     }

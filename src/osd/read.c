@@ -303,7 +303,7 @@ static void read_step_queued(struct osd_read *r)
     if (result == 0 && (!osd_pg_acting(r->pg) || !osd_leased(r->pg)) && RULE(lease_at_its_turn))
         result = -EAGAIN;
     if (result == 0)
-        result = osd_fence_check_again(r->osd, &r->io, &r->revision);
+        result = osd_fence_check_again(r->pg, r->req, &r->io, &r->revision);
     if (result != 0)
         read_finish(r, result);
     else if (r->begun)
@@ -366,7 +366,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     int result = osd_admit_read(pg, req, &io);
 
     if (result == 0)
-        result = osd_admit_object(pg, &io);
+        result = osd_admit_object(pg, req, &io);
     if (result == 0)
         result = osd_admit_contents(o, pg, &io);
     struct osd_read *r = result == 0 ? pool_get(&o->reads_pool) : NULL;
@@ -395,11 +395,12 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
         .kind = OSD_USE_READ,
         .offset = pg->code.k != 0 ? 0 : io.offset, /* all shards are to have one version (E5) */
         .len = pg->code.k != 0 ? STORE_OBJECT_MAX : io.len,
+        .is_resident = true,
         .begin = read_on_begin,
         .refuse = read_on_refuse,
     };
-    struct store_id id = osd_head_id(o, &io);
-    if (osd_use_start(pg, &id, &r->use) != 0 || !read_charge(r)) {
+    if (osd_use_start(pg, &(struct store_id){io.head, io.object}, &r->use) != 0 ||
+        !read_charge(r)) {
         read_finish(r, -EBUSY);
     } else if (r->begun) { /* its turn is now, so what admission has checked still holds */
         task_cancel(&r->task);

@@ -99,7 +99,7 @@ struct object {
     struct store_id id;
     uint64_t version; /* of what is in `map` */
     struct map *map;
-    uint32_t by_id;              /* the next of the same bucket */
+    uint32_t by_id;              /* the next of the same bucket, or crowd */
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
     uint32_t pg : 19;            /* in pgs.by_index */
     uint32_t shard : 5;
@@ -333,6 +333,8 @@ struct store {
     uint32_t *buckets; /* of objects; those from buckets_count up to the mask are empty */
     uint64_t buckets_count;
     uint64_t buckets_mask;
+    struct hash crowds; /* index/crowd.h */
+    uint64_t crowds_bytes;
     struct hash clients;
     uint32_t age_first, age_last; /* oldest first: what cleaning takes next */
     struct heap held;             /* struct work: where else the tail stays (S6) */
@@ -469,6 +471,8 @@ void freed_pop(struct freed_queue *q);
 /* index.c */
 void index_init(struct store *s);
 void index_deinit(struct store *s);
+/* All resident objects and shadows. each() may remove its object. */
+void index_visit(struct store *s, void (*each)(void *arg, struct object *o), void *arg);
 
 static inline struct object *object_at(const struct store *s, uint32_t handle)
 {

@@ -370,6 +370,8 @@ static bool read_find_below(struct store_read *r)
     uint32_t crcs[STORE_BLOCKS_MAX], crcs2[STORE_BLOCKS_MAX];
 
     while (read_has_holes(r) && (image = r->below(r->below_arg, image)) != 0) {
+        if (r->is_pinned && r->store->may_miss)
+            cache_require_held(r->store, &(struct store_id){image, r->id.object});
         if (read_meets_unknown(r, image))
             break;
         const struct object *o = read_object(r, image);

@@ -162,6 +162,8 @@ struct store_config {
     enum store_root_kind (*root_kind)(void *arg, uint64_t image);
     /* Optional: a layer's pool, if known. Otherwise an unknown range of any pool may hide its objects. */
     bool (*pool_of)(void *arg, uint64_t image, uint32_t *pool);
+    /* For STORE_CHAIN: the layer below; 0: none. One that has a layer above it may lose layers below, but gain none. */
+    uint64_t (*below)(const void *arg, uint64_t image);
     void (*lost)(void *arg); /* optional: store_unknown() has risen for some PGs */
     uint64_t memory;         /* the budget of the index, in bytes; 0: unlimited */
     enum store_discard discard;
@@ -259,10 +261,22 @@ int store_rewrap(struct store *s, const struct key_slots *slots);
 
 /* ---- Pins ---- */
 
-/* Keeps all layers of one object, or their absence, in memory. It must not move while it is held. */
+/* The layers of an object that a caller may look at. With thousands of clones, all are dear. */
+enum store_reach {
+    STORE_ALL_LAYERS,
+    STORE_CHAIN, /* the one that it names, and those that are below it when the result is given */
+    STORE_ONE_LAYER, /* the one that it names */
+    STORE_NO_LAYER,  /* only those that count as pinned already */
+};
+
+/*
+ * Brings layers of one object, or their absence, into memory. While it is held, every layer that has counted as
+ * pinned stays so, also by other pins or by store_peek_layers(). It must not move meanwhile.
+ */
 struct store_pin {
-    struct store_id id; /* of any layer */
+    struct store_id id;
     void (*done)(struct store_pin *pin);
+    uint8_t reach;      /* enum store_reach */
     bool is_background; /* the object is not worth caching afterwards */
     bool has_waited;    /* set before done(): a page had to be read */
     int result;         /* valid in done() */
@@ -273,18 +287,24 @@ struct store_pin {
 };
 
 /*
- * 0: pinned, and no layer becomes unknown while it is. -EBADMSG: pinned, but some layer may be unknown.
+ * 0: pinned, and none of them becomes unknown while it is. -EBADMSG: pinned, but some layer may be unknown.
  * -EIO: the store has failed, and look-ups may find nothing. -EINPROGRESS: done() follows with one of
- * these, in arrival order for each object. Every result needs store_unpin(), which also cancels.
+ * these, in arrival order for each object; but a pin of fewer than all layers waits only if it lacks one.
+ * Every result needs store_unpin(), which also cancels.
  * Pins that are held at store_close() are void, and must not be released.
  */
 int store_pin(struct store *s, struct store_pin *pin);
 void store_unpin(struct store *s, struct store_pin *pin);
 
-/* What store_pin() would return, but -EAGAIN in place of -EINPROGRESS. With any other result, the object
- * counts as pinned until the caller returns to the loop. So does one layer after store_list() has
+/* What store_pin() would return, but -EAGAIN in place of -EINPROGRESS. With any other result, the layers
+ * count as pinned until the caller returns to the loop. So does one layer after store_list() has
  * listed it, and always a layer with a write in flight, a dedup record or a prepared version. */
-int store_peek(struct store *s, const struct store_id *id);
+int store_peek_layers(struct store *s, const struct store_id *id, enum store_reach reach);
+
+static inline int store_peek(struct store *s, const struct store_id *id)
+{
+    return store_peek_layers(s, id, STORE_ALL_LAYERS);
+}
 
 /* False: store_peek() need not be asked, since it would return 0 for every object. */
 bool store_may_miss(const struct store *s);

@@ -176,14 +176,13 @@ static uint64_t view_below(const void *view, uint64_t image)
 static int view_check(struct osd *o, const struct osd_view *v, uint32_t position,
                       uint64_t version_read)
 {
-    /* A gather may outlive its write's use of the object. */
-    const int state = store_peek(o->store, &(struct store_id){v->layers[0].image, v->object});
-
-    if (state != 0 && state != -EBADMSG)
-        return -EAGAIN;
     for (uint32_t i = 0; i < v->count; i++) {
         const struct store_id id = {v->layers[i].image, v->object};
+        /* A gather may outlive its write's use of the object. */
+        const int state = store_peek_layers(o->store, &id, STORE_ONE_LAYER);
         struct store_object own;
+        if (!osd_pin_is_loaded(state))
+            return -EAGAIN;
         if (state != 0 && store_is_unknown(o->store, &id))
             return -EBADMSG;
         const bool is_there = store_lookup(o->store, &id, &own);
@@ -209,7 +208,8 @@ static uint64_t view_below_prepared(const struct osd_pg *pg, const struct osd_vi
     struct store_object own;
 
     if (v->count != 1 || osd_pg_in_set(pg, pg->osd->config.id) ||
-        store_peek(pg->osd->store, &id) != 0 || !store_lookup_prepared(pg->osd->store, &id, &own) ||
+        store_peek_layers(pg->osd->store, &id, STORE_ONE_LAYER) != 0 ||
+        !store_lookup_prepared(pg->osd->store, &id, &own) ||
         !store_lookup_committed(pg->osd->store, &id, &own))
         return 0;
     const bool fits = !own.waits && own.shard == position + 1 &&

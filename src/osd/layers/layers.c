@@ -71,6 +71,31 @@ int osd_read_id(const struct osd *o, const struct wire_osd_io *io, struct store_
     return t->image == io->image ? 0 : -EINVAL;
 }
 
+enum store_reach osd_layers_needed(const struct osd *o, const struct wire_osd_io *io,
+                                   enum osd_access access, struct store_id *top)
+{
+    const struct map_snapshot *t;
+
+    *top = (struct store_id){io->head, io->object};
+    if (access == OSD_ACCESS_READ && io->seq != 0 && osd_find_snapshot(o, io->seq, &t) == 0 &&
+        t->image == io->image)
+        top->image = store_layer(t->root, t->layer);
+    if (store_layer_number(top->image) == 0)
+        return STORE_ONE_LAYER;
+    if (access != OSD_ACCESS_OVERWRITE)
+        return STORE_CHAIN;
+    const struct map_layer *l = map_layer(o->map, store_layer_number(io->head));
+    return l != NULL && l->folds ? STORE_CHAIN : STORE_ONE_LAYER;
+}
+
+int osd_layers_peek(const struct osd *o, const struct wire_osd_io *io, enum osd_access access)
+{
+    struct store_id top;
+    const enum store_reach reach = osd_layers_needed(o, io, access, &top);
+
+    return store_peek_layers(o->store, &top, reach);
+}
+
 bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io)
 {
     struct store_id below = *id;

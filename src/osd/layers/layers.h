@@ -35,6 +35,26 @@ static inline struct store_id osd_head_id(const struct osd *o, const struct wire
 int osd_read_id(const struct osd *o, const struct wire_osd_io *io, struct store_id *out);
 /* -EAGAIN, -ENOENT: as above. */
 int osd_find_snapshot(const struct osd *o, uint64_t number, const struct map_snapshot **out);
+
+enum osd_access {
+    OSD_ACCESS_READ,
+    OSD_ACCESS_CHANGE,    /* what it writes depends on what is there */
+    OSD_ACCESS_OVERWRITE, /* whole blocks of data, in a replicated PG */
+};
+static inline enum osd_access osd_access_of(const struct rpc_request *req,
+                                            const struct wire_osd_io *io, bool is_coded)
+{
+    if (req->kind == WIRE_OSD_READ || req->kind == WIRE_OSD_ROWS)
+        return OSD_ACCESS_READ;
+    return req->kind == WIRE_OSD_ZERO || is_coded || osd_io_is_partial(io) ? OSD_ACCESS_CHANGE
+                                                                           : OSD_ACCESS_OVERWRITE;
+}
+/* The layers that a client's request looks at, by the current map: from `top` on. */
+enum store_reach osd_layers_needed(const struct osd *o, const struct wire_osd_io *io,
+                                   enum osd_access access, struct store_id *top);
+/* store_peek_layers() of these. A request that has waited asks again after each new map. */
+int osd_layers_peek(const struct osd *o, const struct wire_osd_io *io, enum osd_access access);
+
 /* Does a layer below `id` have blocks of this range? */
 bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io);
 /* Blocks where a read from this layer down finds data: no holes, nor zeros that hide something. */

@@ -74,7 +74,8 @@ static uint32_t bad_tries_enough(const struct osd_pg *pg)
 /* Without waiting for a page. */
 static bool can_look_up(const struct osd *o, const struct store_id *id)
 {
-    return osd_pin_is_loaded(store_peek(o->store, id)) && !store_is_unknown(o->store, id);
+    return osd_pin_is_loaded(store_peek_layers(o->store, id, STORE_ONE_LAYER)) &&
+           !store_is_unknown(o->store, id);
 }
 
 static uint64_t bad_version(const struct osd_pg *pg, const struct osd_bad *b)
@@ -174,7 +175,7 @@ static bool rotten_is_here(struct osd *o, const struct osd_rotten *r)
 
     if (pg == NULL || pg->foreign || osd_image_is_gone(o, r->id.image))
         return false;
-    if (store_peek(o->store, &r->id) == -EAGAIN)
+    if (store_peek_layers(o->store, &r->id, STORE_ONE_LAYER) == -EAGAIN)
         return true;
     return can_look_up(o, &r->id) && store_lookup(o->store, &r->id, &own) && !own.deleted;
 }
@@ -385,7 +386,8 @@ void osd_repair_needs_joiner(struct osd_pg *pg)
 
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
-    if (store_peek(pg->osd->store, id) == -EBADMSG && store_is_unknown(pg->osd->store, id))
+    if (store_peek_layers(pg->osd->store, id, STORE_ONE_LAYER) == -EBADMSG &&
+        store_is_unknown(pg->osd->store, id))
         return osd_pg_meets_unknown(pg, id);
     osd_repair_needs_joiner(pg);
     if (pg->code.k != 0)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "store/index/crowd.h"
 #include "store/index/lookup.h"
 #include "store/index/share.h"
 #include "store/paged/trees.h"
@@ -25,6 +26,7 @@ void index_init(struct store *s)
     slab_init(&s->objects, sizeof(struct object));
     slab_init(&s->works, WORK_SIZE);
     hash_init(&s->clients, 64);
+    hash_init(&s->crowds, 16);
     lookup_init(s);
     heap_init(&s->held);
     list_init(&s->wanted);
@@ -96,7 +98,53 @@ static inline struct object *table_find(struct store *s, const struct store_id *
 
     while (o != NULL && (o->id.object != id->object || o->id.image != id->image))
         o = object_at(s, o->by_id);
-    return o;
+    return o != NULL || s->crowds.count == 0 ? o : crowd_find(s, id);
+}
+
+static bool is_layer_of(const struct object *o, const struct store_id *id)
+{
+    return o->id.object == id->object &&
+           store_layer_root(o->id.image) == store_layer_root(id->image);
+}
+
+static bool bucket_takes_layer(struct store *s, const struct store_id *id)
+{
+    uint32_t layers = 0;
+
+    for (struct object *o = object_at(s, *object_bucket(s, id)); o != NULL;
+         o = object_at(s, o->by_id))
+        layers += is_layer_of(o, id) && store_layer_number(o->id.image) != 0;
+    return layers < CROWD_BUCKET_LAYERS || MUTANT(store_layers_fill_a_bucket);
+}
+
+static void table_add(struct store *s, struct object *o)
+{
+    if (store_layer_number(o->id.image) == 0 || bucket_takes_layer(s, &o->id))
+        table_link(s, o);
+    else
+        crowd_add(s, o);
+}
+
+static void table_remove(struct store *s, struct object *o)
+{
+    if (s->crowds.count > 0 && crowd_remove(s, o))
+        return;
+    uint32_t *link = object_bucket(s, &o->id);
+
+    while (*link != object_handle(s, o))
+        link = &object_at(s, *link)->by_id;
+    *link = o->by_id;
+}
+
+void index_visit(struct store *s, void (*each)(void *arg, struct object *o), void *arg)
+{
+    for (uint64_t i = 0; i < s->buckets_count; i++) {
+        for (struct object *o = object_at(s, s->buckets[i]), *next; o != NULL; o = next) {
+            next = object_at(s, o->by_id);
+            each(arg, o);
+        }
+    }
+    crowds_visit(s, each, arg);
 }
 
 /* ---- Objects ---- */
@@ -127,7 +175,7 @@ static struct object *object_new(struct store *s, const struct object *state)
     check(o != NULL); /* write_admit() and the log's size see to it */
     *o = *state;
     o->full_place = FULL_NOWHERE;
-    table_link(s, o);
+    table_add(s, o);
     while (s->buckets_count < (uint64_t)s->objects.count * 3 / 2)
         table_grow(s);
     return o;
@@ -135,12 +183,8 @@ static struct object *object_new(struct store *s, const struct object *state)
 
 void object_free(struct store *s, struct object *o)
 {
-    uint32_t *link = object_bucket(s, &o->id);
-
     check(o->work == 0 && o->full_place == FULL_NOWHERE && o->bases == 0);
-    while (*link != object_handle(s, o))
-        link = &object_at(s, *link)->by_id;
-    *link = o->by_id;
+    table_remove(s, o);
     s->maps_bytes -= map_bytes(o->map, o->runs, o->blocks);
     free(o->map);
     slab_put(&s->objects, o);
@@ -594,8 +638,9 @@ void prepared_free(struct store *s, struct object *o)
 
 /* ---- The end ---- */
 
-static void object_drop(struct store *s, struct object *o)
+static void object_drop(void *store, struct object *o)
 {
+    struct store *s = store;
     struct work *x = object_work(s, o);
 
     if (o->state == OBJECT_SHADOW)
@@ -612,10 +657,8 @@ static void object_drop(struct store *s, struct object *o)
 
 void index_deinit(struct store *s)
 {
-    for (uint64_t i = 0; i < s->buckets_count; i++) {
-        for (struct object *o = object_at(s, s->buckets[i]); o != NULL; o = object_at(s, o->by_id))
-            object_drop(s, o);
-    }
+    index_visit(s, object_drop, s);
+    crowds_free(s);
     dedup_free_clients(s);
     free(s->drops);
     free(s->buckets);
@@ -629,16 +672,23 @@ void index_deinit(struct store *s)
     changes_deinit(s);
 }
 
+static struct object *first_layer_from(struct store *s, const struct store_id *id, struct object *o)
+{
+    while (o != NULL && (!is_layer_of(o, id) || o->state == OBJECT_SHADOW))
+        o = object_at(s, o->by_id);
+    return o;
+}
+
+/* Those of the bucket come first. */
 struct object *object_next_layer(struct store *s, const struct store_id *id,
                                  const struct object *after)
 {
-    const uint64_t root = store_layer_root(id->image);
-    struct object *o = object_at(s, after != NULL ? after->by_id : *object_bucket(s, id));
+    struct object *o =
+        first_layer_from(s, id, object_at(s, after != NULL ? after->by_id : *object_bucket(s, id)));
 
-    while (o != NULL && (o->id.object != id->object || store_layer_root(o->id.image) != root ||
-                         o->state == OBJECT_SHADOW))
-        o = object_at(s, o->by_id);
-    return o;
+    if (o != NULL || s->crowds.count == 0 || (after != NULL && crowd_find(s, &after->id) != NULL))
+        return o;
+    return MUTANT(store_crowd_is_passed_over) ? NULL : first_layer_from(s, id, crowd_first(s, id));
 }
 
 bool object_exists(struct store *s, const struct store_id *id)

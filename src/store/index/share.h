@@ -3,7 +3,7 @@
  *
  * A STORE_ADOPT gives one layer the slots of another, so both name them until one is overwritten or
  * deleted. Such layers are *linked*. They stay in the index and in the log, so no counter is needed:
- * all layers of an object are in one bucket of the table, where their maps are compared.
+ * the index finds all layers of an object together, and their maps are compared.
  */
 
 #ifndef STORE_INDEX_SHARE_H

@@ -86,6 +86,7 @@ static struct image_use *image_create(struct store *s, struct root_use *root, ui
     image->root = root;
     list_init(&image->in_root);
     list_push(&root->images, &image->in_root);
+    root->images_count++;
     hash_insert(&s->usage->images, &image->by_id, id);
     return image;
 }
@@ -95,6 +96,7 @@ static void image_release(struct store *s, struct image_use *image)
     if (image->resident > 0 || image->is_stored)
         return;
     list_remove(&image->in_root);
+    image->root->images_count--;
     hash_remove(&s->usage->images, &image->by_id);
     free(image);
 }

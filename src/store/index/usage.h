@@ -26,6 +26,7 @@ struct root_use {
     struct hash_link by_id;
     struct list in_all;
     struct list images;
+    uint64_t images_count;
     struct pool_use *pool; /* that of its first object */
     uint64_t paged_out;
     struct regions regions;    /* of its resident objects */

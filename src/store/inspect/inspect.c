@@ -829,16 +829,21 @@ static int check_records(struct inspect *in)
 
 /* ---- The end ---- */
 
+struct visitor {
+    struct inspect *in;
+    void (*each)(struct inspect *in, struct object *o);
+};
+
+static void visit_object(void *visitor, struct object *o)
+{
+    const struct visitor *v = visitor;
+
+    v->each(v->in, o);
+}
+
 void inspect_all(struct inspect *in, void (*each)(struct inspect *in, struct object *o))
 {
-    struct store *s = in->s;
-
-    for (uint64_t i = 0; i <= s->buckets_mask; i++) {
-        for (struct object *o = object_at(s, s->buckets[i]), *next; o != NULL; o = next) {
-            next = object_at(s, o->by_id);
-            each(in, o);
-        }
-    }
+    index_visit(in->s, visit_object, &(struct visitor){in, each});
 }
 
 static void find_headless(struct inspect *in, struct object *o)

@@ -70,7 +70,7 @@ static uint64_t fixed_bytes(const struct store *s)
 static uint64_t index_bytes(const struct store *s)
 {
     return slab_bytes(&s->objects) + slab_bytes(&s->works) + s->maps_bytes +
-           (s->buckets_mask + 1) * sizeof(*s->buckets) + lookup_bytes(s) +
+           (s->buckets_mask + 1) * sizeof(*s->buckets) + s->crowds_bytes + lookup_bytes(s) +
            s->dedups_count * (sizeof(struct dedup) + MALLOC_OVERHEAD) +
            s->clients.count * (sizeof(struct dedup_client) + MALLOC_OVERHEAD) +
            s->clients.mask * sizeof(void *) + changes_bytes(&s->changes) + space_delta_bytes(s);

@@ -10,31 +10,45 @@ enum {
     UPPER_PAGES_BYTES = 64 << 20, /* pages get two thirds up to here, and one third of the rest */
     EVICTIONS_MAX = 4096,         /* in one turn */
     OVERHEAD_BYTES = 16,          /* of an allocation, and its share of the hash table */
+    FEW_LAYERS = 8,               /* so many take no longer to load than a chain of them */
 };
 
 struct layer {
-    struct layer *next;
-    struct object object;
+    struct object object; /* `gone`: it is not in the tree, or is hidden */
+    uint32_t below;       /* with has_chain: the number of the next layer at that time */
+    bool has_chain;       /* the family knows all layers below */
+    bool is_spared;       /* as for a family */
 };
 
 struct family {
     struct hash_link by_id;
     struct list link;   /* in cache.pinned, .recent or .idle */
     struct store_id id; /* of layer 0 */
-    struct layer *layers;
+    union {
+        struct layer *one;
+        struct layer **many; /* by rising number, with space for a power of two */
+    };
     struct load *load;
-    uint32_t pins;    /* a load counts as one */
-    bool is_complete; /* a layer that it lacks is not in the tree, or is hidden */
-    bool is_wanted;   /* in the foreground, so it is worth keeping */
-    bool is_recent;   /* it counts as pinned until the cache's task runs */
-    bool is_spared;   /* it has been pinned since before any range could hide it */
+    uint32_t pins;        /* a load counts as one */
+    uint32_t count : 26;  /* of layers */
+    bool is_complete : 1; /* a layer that it lacks is not in the tree, or is hidden */
+    bool is_wanted : 1;   /* in the foreground, so it is worth keeping */
+    bool is_recent : 1;   /* it counts as pinned until the cache's task runs */
+    bool is_spared : 1;   /* it has been pinned since before any range could hide it */
+    bool has_spared : 1;  /* some layers are */
+    bool has_chains : 1;  /* some layers have */
 };
 
+enum { LAYERS_MAX = (1 << 26) - 1 };
+
+/* Reads what its first pin lacks, then what the next one lacks, and so on. */
 struct load {
     struct store *store;
     struct family *family;
     struct task task;
     struct tree_seek seek;
+    uint64_t image;         /* the layer that the seek is for, unless it is for all */
+    enum store_reach reach; /* … and whether those below follow */
     struct list pins;
     bool has_waited;
 };
@@ -58,33 +72,117 @@ static uint64_t layer_bytes(const struct layer *layer)
     return sizeof(*layer) + OVERHEAD_BYTES + map_bytes(o->map, o->runs, o->blocks);
 }
 
-static struct layer **layer_link(struct family *f, uint64_t image)
+static struct layer **family_layers(struct family *f)
 {
-    struct layer **link = &f->layers;
-
-    while (*link != NULL && (*link)->object.id.image != image)
-        link = &(*link)->next;
-    return link;
+    return f->count > 1 ? f->many : &f->one;
 }
 
-static void layer_remove(struct object_cache *c, struct layer **link)
+/* Where the layer is, or belongs. */
+static uint32_t layer_place(struct family *f, uint64_t image)
 {
-    struct layer *layer = *link;
+    struct layer *const *layers = family_layers(f);
+    uint32_t low = 0, high = f->count;
 
-    *link = layer->next;
+    while (low < high) {
+        const uint32_t middle = (low + high) / 2;
+        if (layers[middle]->object.id.image < image)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static struct layer *layer_find_among_many(struct family *f, uint64_t image)
+{
+    const uint32_t place = layer_place(f, image);
+
+    return place < f->count && f->many[place]->object.id.image == image ? f->many[place] : NULL;
+}
+
+static inline struct layer *layer_find(struct family *f, uint64_t image)
+{
+    if (f->count > 1)
+        return layer_find_among_many(f, image);
+    return f->one != NULL && f->one->object.id.image == image ? f->one : NULL;
+}
+
+static void layer_insert_among_many(struct family *f, struct layer *layer)
+{
+    const uint32_t place = layer_place(f, layer->object.id.image), count = f->count;
+    struct layer **many = count > 1 ? f->many : NULL;
+
+    check(count > 0 && count < LAYERS_MAX);
+    if ((count & (count - 1)) == 0)
+        many = mem_realloc(many, 2 * (size_t)count * sizeof(struct layer *));
+    if (count == 1)
+        many[0] = f->one;
+    memmove(many + place + 1, many + place, (count - place) * sizeof(struct layer *));
+    many[place] = layer;
+    f->many = many;
+}
+
+/* It is absent until layer_set(). */
+static inline struct layer *layer_add(struct object_cache *c, struct family *f, uint64_t image)
+{
+    struct layer *layer = mem_realloc(NULL, sizeof(*layer));
+
+    *layer = (struct layer){.object = {.id = {image, f->id.object}, .gone = true}};
+    if (f->count == 0)
+        f->one = layer;
+    else
+        layer_insert_among_many(f, layer);
+    f->count++;
+    c->bytes += sizeof(*layer) + OVERHEAD_BYTES;
+    return layer;
+}
+
+static inline struct layer *layer_get(struct object_cache *c, struct family *f, uint64_t image)
+{
+    struct layer *layer = layer_find(f, image);
+
+    return layer != NULL ? layer : layer_add(c, f, image);
+}
+
+static void layer_free(struct object_cache *c, struct layer *layer)
+{
     c->bytes -= layer_bytes(layer);
     free(layer->object.map);
     free(layer);
 }
 
-/* Takes ownership of `map`. */
-static struct layer *layer_add(struct object_cache *c, struct family *f, uint64_t image,
-                               struct entry e, struct map *map, uint32_t runs, uint32_t blocks)
+static void layer_remove(struct object_cache *c, struct family *f, struct layer *layer)
 {
-    struct layer *layer = mem_zalloc(sizeof(*layer));
+    struct layer **layers = family_layers(f);
+    const uint32_t place = layer_place(f, layer->object.id.image);
 
+    f->count--;
+    memmove(layers + place, layers + place + 1, (f->count - place) * sizeof(struct layer *));
+    if (f->count == 0) {
+        f->one = NULL;
+    } else if (f->count == 1) {
+        f->one = layers[0];
+        free(layers);
+    }
+    layer_free(c, layer);
+}
+
+static void layer_set_absent(struct object_cache *c, struct layer *layer)
+{
+    struct object *o = &layer->object;
+
+    c->bytes -= map_bytes(o->map, o->runs, o->blocks);
+    free(o->map);
+    *o = (struct object){.id = o->id, .gone = true};
+}
+
+/* Takes ownership of `map`. */
+static inline void layer_set(struct object_cache *c, struct layer *layer, struct entry e,
+                             struct map *map, uint32_t runs, uint32_t blocks)
+{
+    check(layer->object.gone);
     layer->object = (struct object){
-        .id = {image, f->id.object},
+        .id = layer->object.id,
         .version = e.version,
         .map = map,
         .shard = e.shard & 0x1fu,
@@ -95,25 +193,22 @@ static struct layer *layer_add(struct object_cache *c, struct family *f, uint64_
         .blocks = blocks & 0x1ff,
         .deleted = e.deleted,
     };
-    layer->next = f->layers;
-    f->layers = layer;
-    c->bytes += layer_bytes(layer);
-    return layer;
+    c->bytes += map_bytes(map, runs, blocks);
 }
 
 static struct layer *layer_of_entry(struct object_cache *c, struct family *f,
                                     const struct tree_item *entry)
 {
-    const uint64_t image = key_id(&entry->key).image;
-    struct layer *layer = *layer_link(f, image);
+    struct layer *layer = layer_get(c, f, key_id(&entry->key).image);
     uint32_t runs = 0, blocks = 0;
     struct layout l;
 
-    if (layer != NULL)
+    if (!layer->object.gone)
         return layer;
     const struct entry e = entry_decode(entry->value, &l);
     struct map *map = map_pack(NULL, &runs, &blocks, &l);
-    return layer_add(c, f, image, e, map, runs, blocks);
+    layer_set(c, layer, e, map, runs, blocks);
+    return layer;
 }
 
 /* ---- Families ---- */
@@ -146,9 +241,14 @@ static struct family *family_get(struct object_cache *c, const struct store_id *
 
 static void family_free(struct object_cache *c, struct family *f)
 {
-    c->is_partial = c->is_partial || f->layers != NULL;
-    while (f->layers != NULL)
-        layer_remove(c, &f->layers);
+    struct layer **layers = family_layers(f);
+
+    for (uint32_t i = 0; i < f->count; i++) {
+        c->is_partial = c->is_partial || !layers[i]->object.gone;
+        layer_free(c, layers[i]);
+    }
+    if (f->count > 1)
+        free(layers);
     if (f->load != NULL)
         task_cancel(&f->load->task);
     free(f->load);
@@ -193,7 +293,12 @@ static bool family_is_in_memory(struct store *s, const struct store_id *id)
     if (!s->object_cache->is_partial || root == NULL || root->paged_out == 0 ||
         !placement_decide(s, root->pool, id))
         return true;
-    return root->images.next == root->images.prev && lookup_object(s, id) != NULL;
+    return root->images_count <= 1 && lookup_object(s, id) != NULL;
+}
+
+static bool family_knows(struct family *f, uint64_t image)
+{
+    return f->is_complete || layer_find(f, image) != NULL;
 }
 
 static struct tree_seek family_seek(const struct store *s, const struct family *f)
@@ -215,65 +320,240 @@ static int family_read(struct store *s, struct family *f, struct tree_seek *seek
             layer_of_entry(s->object_cache, f, &entry);
         result = seek->is_at_last ? 0 : seek_step(s, seek, &entry);
     }
-    f->is_complete = f->is_complete || result == 0;
     return result;
 }
 
-/* Completes it if that takes no waiting. False: it needs a load. */
-static bool family_try(struct store *s, struct family *f, const struct store_id *id)
+static int family_result(struct store *s, const struct family *f, bool is_loaded)
 {
-    f->is_complete = f->is_complete || family_is_in_memory(s, id);
-    if (!f->is_complete && s->is_blocking) {
-        struct tree_seek seek = family_seek(s, f);
-        seek.is_blocking = seek.is_background = true;
-        family_read(s, f, &seek);
-    }
-    return s->is_blocking || (f->load == NULL && (f->is_complete || s->failed != 0));
-}
-
-static int family_result(struct store *s, const struct family *f)
-{
-    if (!f->is_complete)
+    if (!is_loaded)
         return s->failed != 0 ? -EIO : -EBADMSG;
     return !f->is_spared && unknown_hides(s, &f->id, KEY_PREFIX_OBJECT) ? -EBADMSG : 0;
 }
 
+/* ---- Parts of families (T19) ---- */
+
+static uint64_t reach_next(const struct store *s, enum store_reach reach, uint64_t image)
+{
+    return reach == STORE_CHAIN ? s->config.below(s->config.arg, image) : 0;
+}
+
+/* Whether the family knows this layer and all that follow, without going through them. */
+static bool layer_ends_reach(const struct layer *layer, uint64_t next)
+{
+    return layer != NULL &&
+           (next == 0 || (layer->has_chain && (layer->below == store_layer_number(next) ||
+                                               MUTANT(store_paged_chain_never_changes))));
+}
+
+/* Otherwise, to load all layers takes at most about twice the work. */
+static bool reach_is_narrow(struct store *s, struct family *f, uint64_t image,
+                            enum store_reach reach)
+{
+    if (reach == STORE_ALL_LAYERS || MUTANT(store_paged_loads_siblings))
+        return false;
+    if (s->config.checks_pins)
+        return true;
+    const struct root_use *root = usage_find_root(s, image);
+    if (root == NULL || root->images_count <= FEW_LAYERS)
+        return false;
+    for (uint64_t left = root->images_count / 2; left > 0; left--) {
+        const uint64_t next = reach_next(s, reach, image);
+        if (next == 0 || layer_ends_reach(layer_find(f, image), next))
+            return true;
+        image = next;
+    }
+    return false;
+}
+
+/* Whether the counters or the index prove that the tree has nothing to say about it. */
+static bool layer_is_in_memory(struct store *s, const struct store_id *id)
+{
+    const struct image_use *image = usage_find_image(s, id->image);
+
+    return image == NULL || image->tallies[TALLY_PAGED_OUT].entries == 0 || index_hides(s, id) ||
+           family_is_in_memory(s, id);
+}
+
+/* The first layer from `image` on that has to be read; 0: none. Those before it are known afterwards. */
+static uint64_t reach_find_missing(struct store *s, struct family *f, uint64_t image,
+                                   enum store_reach reach)
+{
+    for (uint64_t next; image != 0; image = next) {
+        const struct layer *layer = layer_find(f, image);
+        next = reach_next(s, reach, image);
+        if (layer_ends_reach(layer, next))
+            break;
+        if (layer == NULL && !layer_is_in_memory(s, &(struct store_id){image, f->id.object}))
+            return image;
+        if (layer == NULL && !MUTANT(store_paged_absence_is_not_noted))
+            layer_add(s->object_cache, f, image);
+    }
+    return 0;
+}
+
+/* Whether an incomplete family has what such a pin needs. Then it keeps that. */
+static bool reach_is_loaded(struct store *s, struct family *f, uint64_t image,
+                            enum store_reach reach)
+{
+    if (reach == STORE_ALL_LAYERS || reach == STORE_NO_LAYER)
+        return reach == STORE_NO_LAYER;
+    const uint64_t next = reach_next(s, reach, image);
+
+    if (layer_ends_reach(layer_find(f, image), next))
+        return true;
+    if (!reach_is_narrow(s, f, image, reach) || reach_find_missing(s, f, image, reach) != 0)
+        return false;
+    if (next != 0) {
+        struct layer *top = layer_get(s->object_cache, f, image);
+        top->below = store_layer_number(next);
+        top->has_chain = f->has_chains = true;
+    }
+    return true;
+}
+
+/* Loads what takes no waiting. With checks_pins, a pin gets no more than it asks for. */
+static bool family_try_load(struct store *s, struct family *f, const struct store_id *id,
+                            enum store_reach reach)
+{
+    if (reach == STORE_ALL_LAYERS || !s->config.checks_pins || s->is_blocking)
+        f->is_complete = family_is_in_memory(s, id);
+    if (!f->is_complete && s->is_blocking) {
+        struct tree_seek seek = family_seek(s, f);
+        seek.is_blocking = seek.is_background = true;
+        if (family_read(s, f, &seek) == 0)
+            f->is_complete = true;
+    }
+    return f->is_complete || reach_is_loaded(s, f, id->image, reach);
+}
+
+/* As store_peek_layers(). Whoever holds a part must get it again while the parts of others load. */
+static inline int family_try(struct store *s, struct family *f, const struct store_id *id,
+                             enum store_reach reach)
+{
+    const bool is_loaded = f->is_complete || family_try_load(s, f, id, reach);
+    const bool waits =
+        f->load != NULL ? !is_loaded || reach == STORE_ALL_LAYERS : !is_loaded && s->failed == 0;
+
+    return waits && !s->is_blocking ? -EAGAIN : family_result(s, f, is_loaded);
+}
+
 /* ---- Loads ---- */
+
+static void load_seek(struct load *load, uint64_t image, enum store_reach reach)
+{
+    const struct family *f = load->family;
+    const bool is_whole = reach == STORE_ALL_LAYERS;
+    const struct tree_key first = placement_entry_key(
+        load->store, is_whole ? &f->id : &(struct store_id){image, f->id.object});
+
+    load->image = image;
+    load->reach = reach;
+    load->seek = (struct tree_seek){
+        .from = first,
+        .end = tree_key_after(&first, is_whole ? KEY_PREFIX_OBJECT : TREE_KEY),
+        .wake = &load->task,
+        .is_background = !f->is_wanted,
+    };
+}
+
+/* The pin lacks a layer. */
+static void load_begin(struct load *load, const struct store_pin *pin)
+{
+    struct store *s = load->store;
+
+    if (!reach_is_narrow(s, load->family, pin->id.image, pin->reach)) {
+        load_seek(load, 0, STORE_ALL_LAYERS);
+        return;
+    }
+    const uint64_t missing = reach_find_missing(s, load->family, pin->id.image, pin->reach);
+    check(missing != 0);
+    load_seek(load, missing, pin->reach);
+}
+
+/* 0: it has read what it began with. Otherwise as seek_step(). */
+static int load_read(struct load *load)
+{
+    struct store *s = load->store;
+    struct family *f = load->family;
+    int result;
+
+    while ((result = family_read(s, f, &load->seek)) == 0) {
+        if (load->reach == STORE_ALL_LAYERS) {
+            f->is_complete = true;
+            break;
+        }
+        layer_get(s->object_cache, f, load->image);
+        const uint64_t next =
+            f->is_complete ? 0 : reach_find_missing(s, f, load->image, load->reach);
+        if (next == 0)
+            break;
+        load_seek(load, next, load->reach);
+    }
+    return result;
+}
+
+/* Moves pins to `ended`, in their order, until one lacks a layer. True: the load has begun with that one. */
+static bool load_advance(struct load *load, bool has_failed, struct list *ended)
+{
+    struct family *f = load->family;
+
+    while (!list_empty(&load->pins)) {
+        struct store_pin *pin = container_of(load->pins.next, struct store_pin, link);
+        const bool is_loaded =
+            f->is_complete || family_try_load(load->store, f, &pin->id, pin->reach);
+        if (!is_loaded && !has_failed) {
+            load_begin(load, pin);
+            return true;
+        }
+        pin->result = family_result(load->store, f, is_loaded);
+        list_push(ended, list_pop(&load->pins));
+    }
+    return false;
+}
 
 static void load_step(struct task *task)
 {
     struct load *load = container_of(task, struct load, task);
     struct store *s = load->store;
     struct family *f = load->family;
+    const int result = load_read(load);
+    struct list ended;
 
-    if (family_read(s, f, &load->seek) == -EAGAIN) {
+    if (result == -EAGAIN) {
         load->has_waited = true;
         return;
     }
-    f->load = NULL;
-    for (struct list *l; (l = list_pop(&load->pins)) != NULL;) {
+    list_init(&ended);
+    const bool continues = load_advance(load, result != 0, &ended);
+    if (continues)
+        loop_wake(s->loop, task);
+    else
+        f->load = NULL;
+    for (struct list *l; (l = list_pop(&ended)) != NULL;) {
         struct store_pin *pin = container_of(l, struct store_pin, link);
         s->counters.misses_total += !pin->is_background && load->has_waited;
         s->counters.hits_total += !pin->is_background && !load->has_waited;
         pin->has_waited = load->has_waited;
-        pin->result = family_result(s, f);
         pin->done(pin);
     }
+    if (continues)
+        return;
     store_cancel_wake(s, task);
     task_cancel(task);
     free(load);
     family_unpin(s->object_cache, f);
 }
 
-static void load_start(struct store *s, struct family *f)
+static void load_start(struct store *s, struct family *f, const struct store_pin *pin)
 {
     struct load *load = mem_realloc(NULL, sizeof(*load)); /* calloc() has no thread cache */
 
-    *load = (struct load){.store = s, .family = f, .seek = family_seek(s, f)};
-    load->seek.wake = &load->task;
-    load->seek.is_background = !f->is_wanted;
+    load->store = s;
+    load->family = f;
+    load->has_waited = false;
     list_init(&load->pins);
     task_init(&load->task, load_step);
+    load_begin(load, pin);
     f->load = load;
     family_pin(s->object_cache, f);
     loop_wake(s->loop, &load->task);
@@ -310,12 +590,13 @@ int store_pin(struct store *s, struct store_pin *pin)
     if (f == NULL)
         return 0;
     f->is_wanted = f->is_wanted || !pin->is_background;
-    if (family_try(s, f, &pin->id)) {
+    const int result = family_try(s, f, &pin->id, pin->reach);
+    if (result != -EAGAIN) {
         s->counters.hits_total += !pin->is_background && f->pins == 1;
-        return family_result(s, f);
+        return result;
     }
     if (f->load == NULL)
-        load_start(s, f);
+        load_start(s, f, pin);
     else if (f->is_wanted && f->load->seek.is_background)
         load_promote(s, f->load);
     list_push(&f->load->pins, &pin->link);
@@ -330,13 +611,13 @@ void store_unpin(struct store *s, struct store_pin *pin)
     pin->family = NULL;
 }
 
-int store_peek(struct store *s, const struct store_id *id)
+int store_peek_layers(struct store *s, const struct store_id *id, enum store_reach reach)
 {
     if (!s->may_miss)
         return 0;
     struct family *f = family_get(s->object_cache, id);
     family_use(s->object_cache, f);
-    return family_try(s, f, id) ? family_result(s, f) : -EAGAIN;
+    return family_try(s, f, id, reach);
 }
 
 bool store_may_miss(const struct store *s)
@@ -369,9 +650,9 @@ void cache_enable(struct store *s)
 const struct object *cache_find(struct store *s, const struct store_id *id)
 {
     struct family *f = family_find(s->object_cache, id);
-    const struct layer *layer = f != NULL ? *layer_link(f, id->image) : NULL;
+    const struct layer *layer = f != NULL ? layer_find(f, id->image) : NULL;
 
-    return layer != NULL && !index_hides(s, id) ? &layer->object : NULL;
+    return layer != NULL && !layer->object.gone && !index_hides(s, id) ? &layer->object : NULL;
 }
 
 int cache_require(struct store *s, const struct store_id *id)
@@ -384,17 +665,28 @@ int cache_require(struct store *s, const struct store_id *id)
 
     if ((is_visible && !is_strict) || s->failed != 0)
         return 0;
-    const struct family *f = family_find(s->object_cache, id);
+    struct family *f = family_find(s->object_cache, id);
     const bool is_pinned = f != NULL && (f->pins > 0 || f->is_recent);
     check(is_pinned || !is_strict);
-    if (is_visible || cache_find(s, id) != NULL)
+    if (is_visible)
         return 0;
-    if ((f == NULL || !f->is_complete) && !index_hides(s, id)) {
+    const struct layer *layer = f != NULL ? layer_find(f, id->image) : NULL;
+    if (layer != NULL && !layer->object.gone && !index_hides(s, id))
+        return 0;
+    if (layer == NULL && (f == NULL || !f->is_complete) && !index_hides(s, id)) {
         if (!s->is_blocking)
             never("an object was used without a pin");
         return -EBADMSG;
     }
-    return (f == NULL || !f->is_spared) && unknown_hides(s, id, TREE_KEY) ? -EBADMSG : 0;
+    const bool is_spared = (f != NULL && f->is_spared) || (layer != NULL && layer->is_spared);
+    return !is_spared && unknown_hides(s, id, TREE_KEY) ? -EBADMSG : 0;
+}
+
+void cache_require_held(struct store *s, const struct store_id *id)
+{
+    struct family *f = family_find(s->object_cache, id);
+
+    check(!f->has_chains || family_knows(f, id->image) || index_hides(s, id) || s->failed != 0);
 }
 
 bool store_is_unknown(struct store *s, const struct store_id *id)
@@ -409,7 +701,9 @@ int cache_admit(struct store *s, const struct store_write *w)
     if (result == 0 || (w->kind != STORE_REPLACE && w->kind != STORE_PURGE))
         return result;
     /* A blocking caller may have met a bad page that is not lost yet. */
-    return index_hides(s, &w->id) || family_find(s->object_cache, &w->id)->is_complete ? 0 : result;
+    if (index_hides(s, &w->id))
+        return 0;
+    return family_knows(family_find(s->object_cache, &w->id), w->id.image) ? 0 : result;
 }
 
 const struct object *cache_list_entry(struct store *s, const struct tree_item *entry)
@@ -456,17 +750,40 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
         f = family_adopt(c, id);
     if (f == NULL)
         return;
-    struct layer **link = layer_link(f, id->image);
-    if (*link != NULL && MUTANT(store_paged_stale_cache))
+    struct layer *layer = layer_find(f, id->image);
+    if (layer != NULL && !layer->object.gone) {
+        if (MUTANT(store_paged_stale_cache))
+            return;
+        layer_set_absent(c, layer);
+    }
+    if (o == NULL) {
+        if (layer != NULL &&
+            ((f->is_complete && !layer->is_spared) || MUTANT(store_paged_purge_is_forgotten)))
+            layer_remove(c, f, layer);
         return;
-    if (*link != NULL)
-        layer_remove(c, link);
-    if (o == NULL)
-        return;
+    }
     f->is_wanted = true;
-    layer_add(c, f, id->image, (struct entry){o->version, (uint8_t)o->shard, o->deleted},
+    layer_set(c, layer != NULL ? layer : layer_add(c, f, id->image),
+              (struct entry){o->version, (uint8_t)o->shard, o->deleted},
               map_copy(o->map, o->runs, o->blocks), o->runs, o->blocks);
     lookup_wake(s, &c->task);
+}
+
+/* A layer that it comes to know later may have been in the page that is lost now. */
+static void family_spare_layers(struct store *s, struct family *f)
+{
+    for (uint32_t i = 0; i < f->count; i++) {
+        struct layer *layer = family_layers(f)[i];
+        layer->is_spared = layer->is_spared || !unknown_hides(s, &layer->object.id, TREE_KEY);
+    }
+    f->has_spared = true;
+}
+
+static void family_end_sparing(struct family *f)
+{
+    for (uint32_t i = 0; i < f->count; i++)
+        family_layers(f)[i]->is_spared = false;
+    f->has_spared = false;
 }
 
 void cache_spare_pinned(struct store *s)
@@ -474,7 +791,10 @@ void cache_spare_pinned(struct store *s)
     cache_enable(s);
     list_for_each (l, &s->object_cache->pinned) {
         struct family *f = container_of(l, struct family, link);
-        f->is_spared = family_result(s, f) == 0;
+        f->is_spared =
+            family_result(s, f, f->is_complete || MUTANT(store_paged_spares_all_layers)) == 0;
+        if (!f->is_complete && !MUTANT(store_paged_spares_no_layer))
+            family_spare_layers(s, f);
     }
 }
 
@@ -489,10 +809,11 @@ void cache_evacuate(struct store *s,
         family_free(c, container_of(list_pop(&c->idle), struct family, link));
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_for_each (l, lists[i]) {
-            const struct family *f = container_of(l, struct family, link);
-            for (const struct layer *layer = f->layers; layer != NULL; layer = layer->next) {
-                if (!index_hides(s, &layer->object.id))
-                    each(s, &layer->object, arg);
+            struct family *f = container_of(l, struct family, link);
+            for (uint32_t k = 0; k < f->count; k++) {
+                const struct object *o = &family_layers(f)[k]->object;
+                if (!o->gone && !index_hides(s, &o->id))
+                    each(s, o, arg);
             }
         }
     }
@@ -510,10 +831,10 @@ static void cache_prefetch_victims(const struct object_cache *c)
 
     if (first == &c->idle || second == &c->idle || third == &c->idle)
         return;
-    const struct layer *layer = container_of(first, struct family, link)->layers;
-    if (layer != NULL)
-        object_prefetch_map(&layer->object);
-    prefetch_range(container_of(second, struct family, link)->layers, sizeof(struct layer));
+    const struct family *f = container_of(first, struct family, link);
+    if (f->count == 1)
+        object_prefetch_map(&f->one->object);
+    prefetch_range(container_of(second, struct family, link)->one, sizeof(struct layer));
     prefetch_range(container_of(third, struct family, link), sizeof(struct family));
 }
 
@@ -524,6 +845,8 @@ static void cache_step(struct task *task)
     for (struct list *l; (l = list_pop(&c->recent)) != NULL;) {
         struct family *f = container_of(l, struct family, link);
         f->is_recent = f->is_spared = false;
+        if (f->has_spared)
+            family_end_sparing(f);
         if (f->is_wanted)
             list_push(&c->idle, l);
         else

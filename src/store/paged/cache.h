@@ -3,9 +3,10 @@
  * that an object does not exist. It also implements *pins*, which keep an object in memory while it
  * is in use.
  *
- * The cache's unit is the *family*: all layers of one object. The cache matches the published tree
- * wherever the in-memory index does not override that tree, so the index and the checkpoint need
- * not know of pins.
+ * The cache's unit is the *family*: the layers of one object. It is *complete* if it has them all.
+ * Otherwise it *knows* single layers, present or absent, and forgets none until it is evicted (T19).
+ * The cache matches the published tree wherever the in-memory index does not override that tree, so
+ * the index and the checkpoint need not know of pins.
  *
  * An object that a peek or a listing finds stays cached until the caller returns to the loop.
  */
@@ -40,7 +41,9 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
 const struct object *cache_find(struct store *s, const struct store_id *id);
 /* Aborts unless this layer counts as pinned. 0, or -EBADMSG if it is unknown. */
 int cache_require(struct store *s, const struct store_id *id);
-/* The same for a write, of which some kinds are allowed on unknown objects. */
+/* For a read that goes down under cache_hold(): aborts if a pin of a chain has left this layer out. */
+void cache_require_held(struct store *s, const struct store_id *id);
+/* As cache_require() for a write, of which some kinds are allowed on unknown objects. */
 int cache_admit(struct store *s, const struct store_write *w);
 /* This one layer counts as pinned for the turn. The entry must not be hidden. */
 const struct object *cache_list_entry(struct store *s, const struct tree_item *entry);

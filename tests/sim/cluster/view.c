@@ -5,6 +5,7 @@
 
 #include "osd/internal.h"
 #include "osd/pg.h"
+#include "store/index/crowd.h"
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"
 #include "store/paged/pages.h"
@@ -229,15 +230,33 @@ bool view_layout(struct store *s, const struct store_id *id, bool newest, struct
     return o != NULL || stored != NULL;
 }
 
+/* Goes to the first object of the next bucket or crowd, if that has any. False: none is left. */
+static bool walk_next_chain(const struct store *s, struct view_walk *walk)
+{
+    if (walk->bucket <= s->buckets_mask) {
+        walk->handle = s->buckets[walk->bucket++];
+    } else if (walk->crowd != NULL) {
+        walk->handle = container_of(walk->crowd, const struct crowd, by_id)->members[0].handle;
+        walk->crowd = walk->crowd->next;
+    } else if (walk->crowds_bucket <= s->crowds.mask) {
+        walk->crowd = s->crowds.buckets[walk->crowds_bucket++];
+    } else {
+        return false;
+    }
+    return true;
+}
+
 bool view_next(struct store *s, struct view_walk *walk, struct store_object *out)
 {
     const struct view *v = view_of(s, false);
 
-    while (walk->handle != 0 || walk->bucket <= s->buckets_mask) {
+    while (walk->handle != 0 || walk_next_chain(s, walk)) {
         const struct object *o = object_at(s, walk->handle);
-        walk->handle = o != NULL ? o->by_id : s->buckets[walk->bucket++];
-        if (o != NULL && o == object_find(s, &o->id) &&
-            (walk->pg == 0 || object_pg(s, o) == walk->pg) && view_lookup(s, &o->id, out))
+        if (o == NULL)
+            continue;
+        walk->handle = o->by_id;
+        if (o == object_find(s, &o->id) && (walk->pg == 0 || object_pg(s, o) == walk->pg) &&
+            view_lookup(s, &o->id, out))
             return true;
     }
     while (walk->entry < v->entries_count) {

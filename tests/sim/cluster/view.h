@@ -24,7 +24,8 @@ bool view_is_damaged(struct store *s);
 
 /* The objects of `pg`, or with 0 of all PGs, in no order. No time may pass during a walk. */
 struct view_walk {
-    uint64_t pg, bucket;
+    uint64_t pg, bucket, crowds_bucket;
+    const struct hash_link *crowd;
     uint32_t handle, entry;
 };
 bool view_next(struct store *s, struct view_walk *walk, struct store_object *out);

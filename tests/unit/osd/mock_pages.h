@@ -20,6 +20,7 @@ static struct mock_pages {
     struct store_id listed; /* last: it counts as pinned */
     uint64_t unknown;       /* the serial number of a range that has all objects; 0: none */
     uint64_t unknown_newest;
+    uint64_t missing_layer;       /* it is not in memory, though other layers are pinned */
     struct store_resolve *change; /* under way */
     uint64_t stable_wanted, stable_logged;
     uint64_t budget;
@@ -105,15 +106,17 @@ static inline bool pages_scan_waits(struct task *wake)
     return true;
 }
 
-int store_peek(struct store *s, const struct store_id *id)
+int store_peek_layers(struct store *s, const struct store_id *id, enum store_reach reach)
 {
     (void)s;
+    if (id->image == pages.missing_layer && reach != STORE_NO_LAYER)
+        return -EAGAIN;
     return !pages_are_pinned(id) ? -EAGAIN : pages.unknown != 0 ? -EBADMSG : 0;
 }
 
 int store_pin(struct store *s, struct store_pin *pin)
 {
-    const int result = store_peek(s, &pin->id);
+    const int result = store_peek_layers(s, &pin->id, pin->reach);
 
     list_init(&pin->link);
     list_push(result == -EAGAIN ? &pages.loading : &pages.pinned, &pin->link);

@@ -105,6 +105,70 @@ static void a_write_goes_to_the_head_of_its_turn(void **state)
     assert_int_equal(store_layer_number(world->read->id.image), HEAD);
 }
 
+static void a_write_whose_new_head_is_not_in_memory_comes_again(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    const struct request *queued = client_io(WIRE_OSD_ZERO, 2, 512, 512);
+    pages.missing_layer = store_layer(IMAGE, HEAD);
+    take_snapshot();
+    answer_write(0);
+    assert_true(queued->answered && queued->status == -EAGAIN);
+    assert_null(world->read);
+}
+
+static const struct store_pin *last_pin(const struct list *pins)
+{
+    assert_false(list_empty(pins));
+    return container_of(pins->prev, struct store_pin, link);
+}
+
+static void assert_loads(uint32_t layer, enum store_reach reach)
+{
+    assert_int_equal(last_pin(&pages.loading)->id.image, store_layer(IMAGE, layer));
+    assert_int_equal(last_pin(&pages.loading)->reach, reach);
+}
+
+static void a_request_loads_only_the_layers_that_it_needs(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    take_snapshot();
+    pages.is_cold = pages.is_held = true;
+    read_object(0, 0);
+    assert_loads(HEAD, STORE_CHAIN);
+    read_object(0, SNAPSHOT);
+    assert_loads(0, STORE_ONE_LAYER);
+    client_write(1);
+    assert_loads(HEAD, STORE_ONE_LAYER);
+    client_io(WIRE_OSD_ZERO, 2, 0, STORE_BLOCK);
+    assert_loads(HEAD, STORE_CHAIN);
+}
+
+static void on_begin(struct osd_use *u)
+{
+    (void)u;
+}
+
+static void a_lock_loads_all_layers_only_for_those_who_may_need_them(void **state)
+{
+    struct osd_use use = {.kind = OSD_USE_COPY, .begin = on_begin};
+
+    (void)state;
+    activate();
+    grant_leases();
+    take_snapshot();
+    read_object(0, 0);
+    const struct osd_object *object = osd_object_find(world->osd, &(struct store_id){IMAGE, 0});
+    assert_int_equal(object->pin.reach, STORE_NO_LAYER);
+    assert_int_equal(osd_use_start(object->pg, &(struct store_id){IMAGE, 0}, &use), 0);
+    assert_int_equal(object->pin.reach, STORE_ALL_LAYERS);
+    osd_use_end(&use);
+}
+
 static void what_waits_for_its_turn_waits_for_a_snapshot(void **state)
 {
     (void)state;
@@ -180,6 +244,9 @@ int main(void)
         TEST(a_snapshot_may_be_larger_than_its_image),
         TEST(a_read_whose_first_layer_has_gone_meanwhile_comes_again),
         TEST(a_write_goes_to_the_head_of_its_turn),
+        TEST(a_write_whose_new_head_is_not_in_memory_comes_again),
+        TEST(a_request_loads_only_the_layers_that_it_needs),
+        TEST(a_lock_loads_all_layers_only_for_those_who_may_need_them),
         TEST(what_waits_for_its_turn_waits_for_a_snapshot),
         TEST(an_attempt_waits_for_writes_in_flight),
         TEST(an_attempt_is_answered_by_who_knows_it),

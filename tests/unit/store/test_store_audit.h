@@ -145,8 +145,9 @@ static inline bool audit_shared(struct audit *a, const struct object *o, struct 
     return shares;
 }
 
-static inline void audit_resident(struct audit *a, const struct object *o)
+static inline void audit_resident(void *arg, struct object *o)
 {
+    struct audit *a = arg;
     const struct work *x = object_work(a->s, o);
     const uint32_t bytes = object_bytes(a->s, o);
     struct layout l;
@@ -231,8 +232,9 @@ static inline void audit_lanes_take(struct audit_lanes *a, const struct store_id
     a->sums[lane].digest -= e.deleted ? 0 : sum.digest;
 }
 
-static inline void audit_lanes_resident(struct audit_lanes *a, const struct object *o)
+static inline void audit_lanes_resident(void *arg, struct object *o)
 {
+    struct audit_lanes *a = arg;
     const struct work *x = object_work(a->s, o);
     struct store_object shown;
     struct layout l;
@@ -280,11 +282,7 @@ static inline int store_audit_lanes(struct store *s, uint64_t pg)
     for (uint32_t lane = 0; lane < a.count;)
         lane += store_lane_sums(s, pg, lane, &a.sums[lane], a.count - lane);
     audit_lanes_stored(&a);
-    for (uint64_t i = 0; i < s->buckets_count; i++) {
-        for (const struct object *o = object_at(s, s->buckets[i]); o != NULL;
-             o = object_at(s, o->by_id))
-            audit_lanes_resident(&a, o);
-    }
+    index_visit(s, audit_lanes_resident, &a);
     for (const struct store_lane_sum *sum = a.sums; sum < a.sums + a.count; sum++) {
         is_wrong |= sum->is_known && (a.has_stray || sum->slots != 0 || sum->digest != 0);
         known += sum->is_known;
@@ -311,11 +309,7 @@ static inline const char *store_audit(struct store *s, uint64_t ballast)
     audit_address(&a, s->checkpoint.address);
     audit_tree(&a, TREE_OBJECTS);
     audit_tree(&a, TREE_CATALOG);
-    for (uint64_t i = 0; i < s->buckets_count; i++) {
-        for (const struct object *o = object_at(s, s->buckets[i]); o != NULL;
-             o = object_at(s, o->by_id))
-            audit_resident(&a, o);
-    }
+    index_visit(s, audit_resident, &a);
     for (uint32_t place = 0; store_next_pg(s, &place, &pg);) {
         in_pgs += store_count(s, pg);
         audit_require(&a, store_audit_lanes(s, pg) >= 0, "the sum of a lane is wrong");

@@ -38,6 +38,8 @@ struct model {
     uint64_t memory, spacing;
     uint64_t clock, floor; /* tombstones up to the floor may be gone */
     uint64_t gone_image;
+    uint64_t (*below)(const void *arg, uint64_t image); /* as in store_config */
+    enum store_reach write_reach;
     struct task wake;
     struct model_write writes[MODEL_BATCH];
     uint8_t *data;
@@ -147,6 +149,7 @@ static inline int model_open(struct model *m)
                    .arg = w,
                    .is_gone = model_is_gone,
                    .root_kind = model_root_kind,
+                   .below = m->below,
                    .lost = model_on_lost,
                    .memory = m->memory,
                    .discard = STORE_DISCARD_OFF,
@@ -245,7 +248,7 @@ static inline void model_write(struct model *m, struct expected *e, enum store_w
     }
     *op = (struct model_write){
         .model = m,
-        .pin = {.id = e->id, .done = model_on_write_pinned},
+        .pin = {.id = e->id, .done = model_on_write_pinned, .reach = (uint8_t)m->write_reach},
         .write = {.kind = kind,
                   .id = e->id,
                   .pg = model_pg(m, &e->id),
