@@ -170,6 +170,26 @@ static void lower(uint64_t *to, uint64_t value)
     *to = value < *to ? value : *to;
 }
 
+/*
+ * The index counts as empty while it uses an eighth at most, since the records of clients' requests come and go.
+ * It counts as full once it has no space for a deep queue of writes, some of which would be refused.
+ */
+uint64_t room_usable(const struct wire_osd_room *o)
+{
+    enum { QUEUE_OBJECTS = 4096, QUEUE_PART = 64 };
+    const uint64_t empty = o->small_total - o->small_total / 8;
+    uint64_t full = o->small_total / QUEUE_PART, usable = o->left;
+
+    lower(&full, QUEUE_OBJECTS);
+    if (o->small_left >= empty)
+        return usable;
+    if (o->small_left <= full)
+        return 0;
+    lower(&usable,
+          (uint64_t)((double)o->total * (double)(o->small_left - full) / (double)(empty - full)));
+    return usable;
+}
+
 /* When deleted images are gone. A full disk has less than nothing left. */
 static uint64_t left_later(const struct wire_osd_room *o)
 {
@@ -234,6 +254,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
 
     *out = (struct room_of_pool){.total = UINT64_MAX,
                                  .left = UINT64_MAX,
+                                 .usable = UINT64_MAX,
                                  .small_total = UINT64_MAX,
                                  .small_left = UINT64_MAX};
     for (uint32_t i = 0; is_known && i < t->count; i++) {
@@ -246,6 +267,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
             out->osd = i;
         lower(&out->total, o->total / pgs[i] * whole);
         lower(&out->left, o->left / pgs[i] * whole);
+        lower(&out->usable, room_usable(o) / pgs[i] * whole);
         lower(&out->small_total, o->small_total / pgs[i] * p->pg_count);
         lower(&out->small_left, o->small_left / pgs[i] * p->pg_count);
         lower(&later, left_later(o) / pgs[i] * whole);
@@ -262,6 +284,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         uint64_t rest = p->quota > out->stored ? p->quota - out->stored : 0;
         lower(&out->total, p->quota);
         lower(&out->left, rest);
+        lower(&out->usable, rest);
         lower(&out->small_total, p->quota / WIRE_BLOCK);
         lower(&out->small_left, rest / WIRE_BLOCK);
         lower(&later, rest);

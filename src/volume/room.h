@@ -62,11 +62,14 @@ void room_table_add_freeing(struct room_table *t, const struct map *map, uint32_
                             uint64_t bytes);
 /* NULL: it has not said anything yet. */
 const struct wire_osd_room *room_of_osd(const struct room_table *t, uint32_t osd);
+/* What users are told that a disk has left: no greater a share than its index has, which small objects fill first. */
+uint64_t room_usable(const struct wire_osd_room *o);
 
 /* Of a pool, in bytes that its clients write; each may take several copies. */
 struct room_of_pool {
     uint64_t total, left; /* until the first of its disks is full, or its quota is reached: in all,
                              and now */
+    uint64_t usable;      /* `left`, or less by room_usable() */
     uint64_t freeing;     /* what will be left besides when deleted images are gone */
     uint64_t relieved; /* … and besides, once its PGs have left the disks that are nearly full */
     uint64_t disks_left;              /* `left` and `freeing` together, if there were no quota */

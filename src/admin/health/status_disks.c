@@ -278,15 +278,13 @@ void status_check_room(const struct status_input *in, struct status_report *r)
             status_count_local(u, r);
         r->osds_full += u->full;
         bool log = u->small_total > 0 && is_nearly_full(in->map, u->small_left, u->small_total);
-        snprintf(name, sizeof(name), "osd.%u", u->osd);
-        if (u->full) {
+        const bool has_few_blocks = disk_is_nearly_full(in->map, u);
+        snprintf(name, sizeof(name), "osd.%u%s", u->osd,
+                 log && !has_few_blocks ? " (its log)" : "");
+        if (u->full)
             status_list(full, name);
-        } else if (disk_is_nearly_full(in->map, u)) {
+        else if (has_few_blocks || log)
             status_list(nearly, name);
-        } else if (log) {
-            snprintf(name, sizeof(name), "osd.%u (its log)", u->osd);
-            status_list(nearly, name);
-        }
     }
     if (full[0] != '\0') {
         struct status_check *c = status_add(r, "FULL", STATUS_ERROR);

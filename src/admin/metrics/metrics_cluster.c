@@ -190,7 +190,7 @@ static void metrics_backups(struct list *rows, const struct status_input *in)
 
 static const struct metric_field room_fields[] = {
     {"cluster_pool_size_bytes", METRIC_GAUGE, OF(total), .help = "Usable capacity of the pool."},
-    {"cluster_pool_free_bytes", METRIC_GAUGE, OF(left),
+    {"cluster_pool_free_bytes", METRIC_GAUGE, OF(usable),
      .help = "Usable free space; at 0, clients get \"no space left on device\"."},
     {"cluster_pool_freeing_bytes", METRIC_GAUGE, OF(freeing),
      .help = "Usable space still to be reclaimed from deleted images."},

@@ -714,6 +714,8 @@ static void a_log_that_fills_up_is_told(void **state)
     assert_null(world_judge(&w, "NEARFULL"));
     w.uses[0].small_left = 150;
     assert_non_null(strstr(world_judge(&w, "NEARFULL")->message, "osd.1 (its log)"));
+    w.uses[0].full = true;
+    assert_non_null(strstr(world_judge(&w, "FULL")->message, "osd.1 (its log)"));
 }
 
 static void an_election_cuts_no_node_off(void **state)

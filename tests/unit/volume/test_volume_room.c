@@ -99,6 +99,32 @@ static void a_pool_is_full_when_its_first_disk_is(void **state)
     assert_int_equal(world.room.osd, 2);
 }
 
+/* Disk 1 has three PGs in four. */
+static void usable_space_is_that_of_blocks_or_index_whichever_runs_out_first(void **state)
+{
+    struct wire_osd_room *disk = &world.said[1].now;
+    uint64_t before = 400 * MIB;
+
+    (void)state;
+    disk->small_left = 2700;
+    assert_true(look() && world.room.usable == 400 * MIB);
+    for (uint32_t percent = 15; percent <= 100; percent++) { /* of the index, by single blocks */
+        disk->small_left = 3000 - 30 * percent;
+        disk->left = 300 * MIB - MIB * percent;
+        assert_true(look());
+        assert_true(world.room.usable <= before);
+        assert_true(world.room.usable <= 400 * MIB * (100 - percent) / 85);
+        assert_int_equal(world.room.usable == 0, percent >= 99);
+        assert_true(world.room.left > 260 * MIB); /* which large objects may still take */
+        before = world.room.usable;
+    }
+    disk->small_left = 1500;
+    disk->left = 30 * MIB;
+    assert_true(look() && world.room.usable == 40 * MIB);
+    world.pool.quota = 10 * MIB;
+    assert_true(look() && world.room.usable == 10 * MIB);
+}
+
 static void a_disk_that_is_down_does_not_count(void **state)
 {
     (void)state;
@@ -463,6 +489,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
     const struct CMUnitTest tests[] = {
         TEST(a_pool_is_full_when_its_first_disk_is),
+        TEST(usable_space_is_that_of_blocks_or_index_whichever_runs_out_first),
         TEST(a_disk_that_is_down_does_not_count),
         TEST(deleted_images_count_until_they_are_gone),
         TEST(a_quota_ends_before_the_disks_do),

@@ -21,7 +21,7 @@ void admin_room_of_osd(json_t *object, const struct room_table *t, uint32_t osd,
     const uint64_t *used = used_here != NULL ? used_here : r != NULL ? &r->used : NULL;
 
     json_object_set_new(object, "taken_bytes", used != NULL ? json_bytes(*used) : json_null());
-    json_object_set_new(object, "free_bytes", r != NULL ? json_bytes(r->left) : json_null());
+    json_object_set_new(object, "free_bytes", r != NULL ? json_bytes(room_usable(r)) : json_null());
 }
 
 void admin_room_of_pool(json_t *object, const struct room_table *t, const struct map *m,
@@ -31,7 +31,7 @@ void admin_room_of_pool(json_t *object, const struct room_table *t, const struct
     bool is_known = room_of_pool(t, m, pool, &r);
 
     json_object_set_new(object, "size_bytes", is_known ? json_bytes(r.total) : json_null());
-    json_object_set_new(object, "free_bytes", is_known ? json_bytes(r.left) : json_null());
+    json_object_set_new(object, "free_bytes", is_known ? json_bytes(r.usable) : json_null());
     json_object_set_new(object, "freeing_bytes", is_known ? json_bytes(r.freeing) : json_null());
     json_object_set_new(object, "used_bytes", is_known ? json_bytes(r.used) : json_null());
     json_object_set_new(object, "stored_bytes", is_known ? json_bytes(r.stored) : json_null());
@@ -106,6 +106,8 @@ void admin_room_uses(const struct room_table *t, const struct map *m, struct sta
                                            .data_bytes = r->size,
                                            .free_bytes = r->size - r->used};
         }
+        if (r->left > 0 && room_usable(r) == 0)
+            uses[at].full = true;
         uses[at].reserve_bytes = r->size > r->total ? r->size - r->total : 0;
         uses[at].small_total = r->small_total;
         uses[at].small_left = r->small_left;
