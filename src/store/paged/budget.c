@@ -79,7 +79,8 @@ static uint64_t index_bytes(const struct store *s)
 /* The changes to the space rows take about a quarter as much as the maps. */
 uint64_t budget_index_cost(const struct store *s)
 {
-    return (uint64_t)s->objects.count * OBJECT_COST + s->maps_bytes + s->maps_bytes / 4;
+    return (uint64_t)s->objects.count * OBJECT_COST + s->maps_bytes + s->maps_bytes / 4 +
+           s->crowds_bytes + regions_bytes(s->usage->regions_count);
 }
 
 /* The budget that applies. */

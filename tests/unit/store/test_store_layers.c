@@ -163,6 +163,34 @@ static void resident_layers_do_not_lengthen_a_bucket(void **state)
     model_deinit(&m);
 }
 
+enum { RESIDENTS = 100 };
+
+static uint64_t cost_of_residents(uint32_t layers_apart, uint64_t objects_apart)
+{
+    struct model m = {.count = RESIDENTS, .turn = 1, .memory = AMPLE};
+
+    model_init(&m, 7);
+    for (uint32_t i = 0; i < m.count; i++) {
+        m.objects[i].id = (struct store_id){store_layer(ROOT, i * layers_apart), i * objects_apart};
+        model_write(&m, &m.objects[i], STORE_COVER);
+    }
+    model_drain(&m);
+    assert_int_equal(m.w.store->objects.count, RESIDENTS);
+    const uint64_t cost = budget_index_cost(m.w.store);
+    model_deinit(&m);
+    return cost;
+}
+
+static void regions_and_crowds_count_towards_a_checkpoint(void **state)
+{
+    const uint64_t adjacent = cost_of_residents(0, 1);
+    const uint64_t members = (RESIDENTS - 1 - CROWD_BUCKET_LAYERS) * sizeof(struct crowd_member);
+    (void)state;
+
+    assert_int_equal(cost_of_residents(0, REGION_OBJECTS) - adjacent, regions_bytes(RESIDENTS - 1));
+    assert_in_range(cost_of_residents(1, 0) - adjacent, members, 2 * members);
+}
+
 /* ---- What a pin keeps ---- */
 
 /* Object 0 is in the tree in all layers but `lacks`, which has only the other object. */
@@ -329,6 +357,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_clone_loads_none_of_its_siblings),
         cmocka_unit_test(a_long_chain_is_loaded_only_if_needed_and_gone_through_once),
         cmocka_unit_test(resident_layers_do_not_lengthen_a_bucket),
+        cmocka_unit_test(regions_and_crowds_count_towards_a_checkpoint),
         cmocka_unit_test(a_held_part_answers_while_others_load),
         cmocka_unit_test(a_head_on_another_layer_is_loaded_anew),
         cmocka_unit_test(an_unknown_range_spares_only_the_layers_that_were_pinned),
