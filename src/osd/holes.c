@@ -77,7 +77,7 @@ static bool is_hole(struct osd *o, const struct store_id *id, bool is_empty)
     }
     if (is_empty)
         return true;
-    if (store_peek(o->store, id) != 0 || osd_held_blocks(o, id))
+    if (store_peek_layers(o->store, id, STORE_CHAIN) != 0 || osd_held_blocks(o, id))
         return false;
     osd_layers_show(o, id, data);
     return osd_count_blocks(data) == 0;

@@ -109,7 +109,8 @@ static inline bool pages_scan_waits(struct task *wake)
 int store_peek_layers(struct store *s, const struct store_id *id, enum store_reach reach)
 {
     (void)s;
-    if (id->image == pages.missing_layer && reach != STORE_NO_LAYER)
+    if (pages.missing_layer != 0 && reach != STORE_NO_LAYER &&
+        (id->image == pages.missing_layer || reach == STORE_ALL_LAYERS))
         return -EAGAIN;
     return !pages_are_pinned(id) ? -EAGAIN : pages.unknown != 0 ? -EBADMSG : 0;
 }

@@ -59,6 +59,18 @@ static void holes_are_found_without_loading_objects(void **state)
     assert_int_equal(pages.loads, 0);
 }
 
+static void a_hole_needs_its_own_layers_in_memory_and_no_others(void **state)
+{
+    (void)state;
+    begin();
+    pages.is_cold = false;
+    world->present = 0;
+    pages.missing_layer = store_layer(IMAGE, 9); /* of a clone */
+    assert_int_equal(holes(), UINT64_MAX);
+    pages.missing_layer = IMAGE;
+    assert_int_equal(holes() & 1ull << THERE, 0);
+}
+
 static void an_unknown_object_is_no_hole(void **state)
 {
     (void)state;
@@ -245,6 +257,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(what_has_no_block_is_a_hole),
         TEST(holes_are_found_without_loading_objects),
+        TEST(a_hole_needs_its_own_layers_in_memory_and_no_others),
         TEST(an_unknown_object_is_no_hole),
         TEST(who_has_no_lease_knows_of_no_hole),
         TEST(what_is_being_written_is_no_hole),
