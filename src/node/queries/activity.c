@@ -190,16 +190,15 @@ static json_t *osd_traffic(void *arg)
         json_count(st.write_times.sum_ns));
 }
 
-static json_t *gateway_ops(void *arg)
+static json_t *say_client_ops(struct client *client)
 {
     static const char *const kinds[] = {[CLIENT_READ] = "read",
                                         [CLIENT_WRITE] = "write",
                                         [CLIENT_ZERO] = "zero",
                                         [CLIENT_EXTENTS] = "extents",
                                         [CLIENT_OBJECTS] = "objects"};
-    const struct gateway *g = arg;
     struct client_wait waits[SAY_OPS_MAX];
-    uint32_t count = client_waits(g->client.client, waits, SAY_OPS_MAX);
+    uint32_t count = client_waits(client, waits, SAY_OPS_MAX);
     json_t *array = json_array();
 
     for (uint32_t i = 0; i < count; i++) {
@@ -214,6 +213,20 @@ static json_t *gateway_ops(void *arg)
                       "waits", "osd", (int)w->osd, "done", 0, "ns", json_count(w->age_ns)));
     }
     return json_pack("{s:o}", "operations", array);
+}
+
+static json_t *gateway_ops(void *arg)
+{
+    const struct gateway *g = arg;
+
+    return say_client_ops(g->client.client);
+}
+
+static json_t *s3_loop_ops(void *arg)
+{
+    const struct node_s3_loop *l = arg;
+
+    return say_client_ops(l->client.client);
 }
 
 static json_t *say_op(const struct node_osd *o, const struct osd_op *op)
@@ -290,7 +303,7 @@ struct say_here {
         json_t *(*say)(void *arg);
         void *arg;
         json_t *part;
-    } parts[NODE_GATEWAYS_MAX + NODE_OSDS_MAX + 1];
+    } parts[NODE_GATEWAYS_MAX + S3_LOOPS_MAX + NODE_OSDS_MAX + 1];
 };
 
 static void here_release(struct survey *survey)
@@ -416,6 +429,8 @@ static void here_start(struct node *n, enum admin_say_what what, void *arg,
     const uint32_t gateways = says[what].is_of_node ? 1 : n->gateways_count;
     for (uint32_t i = 0; i < gateways; i++)
         part_ask(s, n->gateways[i].thread.loop, says[what].gateway, &n->gateways[i]);
+    for (uint32_t i = 0; i < n->s3_loops_count && what == ADMIN_SAY_OPS; i++)
+        part_ask(s, n->s3_loops[i].thread.loop, s3_loop_ops, &n->s3_loops[i]);
     for (uint32_t i = 0; i < n->osds_count && says[what].osd != NULL; i++)
         part_ask(s, n->osds[i]->loop->thread.loop, says[what].osd, n->osds[i]);
 }

@@ -28,6 +28,8 @@ until_true 60 metric_is skerry_s3_connections 20 || fail "$(metric skerry_s3_con
 has_served() { [ "$(metric 'skerry_s3_requests_total{op="put",result="done"}')" -ge 400 ]; }
 until_true 150 has_served || fail "the metrics show too few uploads"
 loops_shared_the_work s3 "$before"
+has_gateway_op() { cli -o json debug ops | jq -e 'any(.at == "gateway")'; }
+until_true 30 has_gateway_op || fail "debug ops shows nothing of S3's loops"
 
 stop_first_node
 touch "$PAUSE_AFTER"
