@@ -329,6 +329,7 @@ struct s3_carrier {
     struct task rooms_task;
     uint32_t waiting_count; /* in `rooms` */
     _Atomic uint32_t connections;
+    uint32_t started_count; /* connections that libmicrohttpd has announced; it wraps */
 
     /* pump.c */
     struct MHD_Daemon *daemon;

@@ -17,7 +17,7 @@ server=$build/bench/bench_gw_s3_memory
 key=memory secret=the-secret-of-memory
 
 dir=$(mktemp -d)
-pid=
+pid= wrapper=()
 finish() {
     [ -z "$pid" ] || kill "$pid" 2>/dev/null || true
     rm -rf "$dir"
@@ -30,7 +30,7 @@ same() { cmp "$1" "$2" || fail "other data came back: $2"; }
 
 start() { # OPTION...: a server
     : >"$dir/log" # or what the last one said may be read before this one begins
-    "$server" "$@" >"$dir/log" 2>"$dir/err" &
+    "${wrapper[@]}" "$server" "$@" >"$dir/log" 2>"$dir/err" &
     pid=$!
     for _ in $(seq 200); do
         ! grep -q '^port ' "$dir/log" || break
@@ -212,6 +212,14 @@ stop
 # Who takes no answer.
 start --requests 64
 run python3 -B "$here/process/s3/s3_raw.py" "127.0.0.1:$port" $key $secret unread
+stop
+
+# A connection that the library cannot watch is counted off once.
+cc -D_GNU_SOURCE -shared -fPIC -o "$dir/no_first_watch.so" "$here/process/s3/no_first_watch.c"
+wrapper=(env LD_PRELOAD="$dir/no_first_watch.so" ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0")
+start
+wrapper=()
+run python3 -B "$here/process/s3/s3_raw.py" "127.0.0.1:$port" $key $secret first_dropped
 stop
 
 # A node that dies of a deadline: the loop ends while requests wait for it.

@@ -790,10 +790,18 @@ def full():
         expect(ask("DELETE", f"/raw/{i}"), 204)
 
 
+def first_dropped():
+    """The server cannot keep its first connection, and serves the next ones."""
+    assert connect().recv(1) == b""
+    for _ in range(3):
+        time.sleep(0.1)  # it counts a connection off after closing it
+        expect(ask("GET", "/"), 200)
+
+
 def main():
     if ONLY:
         return {"holes": holes, "waiting": waiting, "slow": slow, "unread": unread, "upload": upload, "download": download,
-                "slow_downloads": slow_downloads, "full": full}[ONLY[0]]()
+                "slow_downloads": slow_downloads, "full": full, "first_dropped": first_dropped}[ONLY[0]]()
     expect(ask("PUT", "/raw"), 200)
     expect(ask("PUT", "/raw-list"), 200)
     for test in (nobody_is_served_without_a_signature, what_is_refused_is_refused_before_its_body,

@@ -65,8 +65,11 @@ static void arrival_on_loop(struct loop_msg *msg)
     pthread_mutex_lock(&c->server->arrivals_lock);
     list_remove(&a->link);
     pthread_mutex_unlock(&c->server->arrivals_lock);
-    if (MHD_add_connection(c->daemon, a->fd, (struct sockaddr *)&a->peer, a->peer_len) != MHD_YES)
-        s3_connection_is_gone(c); /* the library has closed it */
+    /* The library closes a connection that it refuses, and reports that only if it has reported its start. */
+    const uint32_t started_count = c->started_count;
+    if (MHD_add_connection(c->daemon, a->fd, (struct sockaddr *)&a->peer, a->peer_len) != MHD_YES &&
+        c->started_count == started_count)
+        s3_connection_is_gone(c);
     free(a);
     s3_pump_soon(c);
 }

@@ -202,6 +202,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         struct visit *v = mem_zalloc(sizeof(*v));
         *state = &v->guest;
+        c->started_count++;
         http_guest_enter(s->guests, &v->guest, connection);
     } else {
         struct visit *v = visit_of(connection);
