@@ -43,7 +43,7 @@ struct job {
     bool cancels, resumes, flattens, is_under_way;
     bool is_handed_over;      /* this call has handed the conversion to the cluster */
     struct map_pool from, to; /* `to` is set only if is_under_way */
-    json_t *images;           /* the API's list of images when this call began */
+    json_t *images;           /* the API's list of images, as of list_images() */
     uint32_t moved, left;
     bool is_planned;  /* this call has planned the conversion */
     uint64_t needs;   /* the most extra disk space that the plan needs, in bytes */
@@ -246,6 +246,13 @@ static int check_no_move(const struct job *j, struct problem *p)
 
 /* ---- Space ---- */
 
+static int list_images(struct job *j, struct problem *p)
+{
+    json_decref(j->images);
+    j->images = NULL;
+    return api_request(&j->transfer->target, "GET", "images", NULL, &j->images, p);
+}
+
 /* Returns the image's figure `key` from the API's list, or `unknown`. The bytes include snapshots,
  * but not redundancy. */
 static uint64_t bytes_of(const struct job *j, const char *image, const char *key, uint64_t unknown)
@@ -265,8 +272,9 @@ static uint64_t bytes_of(const struct job *j, const char *image, const char *key
 struct plan {
     uint32_t images, volumes, in_use;
     uint64_t data; /* the bytes of all images and volumes */
-    /* The part of `data` that the new pool needs beyond the old pool's current space. */
-    uint64_t twice;
+    /* The part of `data` that the new pool needs beyond the old pool's current space: if images
+     * move singly, as they do when space is short, and if they move in full batches. */
+    uint64_t twice, twice_in_batches;
 };
 
 /* Computes the bytes of all the pool's volumes together: what the pool stores besides its
@@ -295,16 +303,30 @@ static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p
     return 0;
 }
 
+static uint64_t at_most(uint64_t bytes, uint64_t most)
+{
+    return bytes < most ? bytes : most;
+}
+
+/* Adds to `twice` what the rest of the data grows by, if the new scheme takes more space. */
+static uint64_t with_growth(const struct job *j, uint64_t data, uint64_t twice)
+{
+    const double before = (double)j->from.replicas / map_pool_parts(&j->from);
+    const double after =
+        (double)j->wanted.replicas / (j->wanted.data_shards ? j->wanted.data_shards : 1);
+
+    if (after <= before || data <= twice)
+        return twice;
+    return twice + (uint64_t)((double)(data - twice) * (1 - before / after));
+}
+
 /* Estimates how much data is stored twice at the peak. An image frees its old space when it has
  * moved. Images that are in use cannot move, and clones do not free the data that they share. */
 static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
-    const double before = (double)j->from.replicas / map_pool_parts(&j->from);
-    const double after =
-        (double)j->wanted.replicas / (j->wanted.data_shards ? j->wanted.data_shards : 1);
     char why[PROBLEM_TEXT_MAX];
-    uint64_t largest = 0, of_volumes = 0;
+    uint64_t lasting = 0, largest = 0, of_small = 0, of_volumes = 0;
     json_t *clients;
 
     if (convert_query_clients(j->transfer, &clients, p) < 0)
@@ -319,22 +341,20 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
         plan->images++;
         plan->in_use += is_in_use;
         plan->data += used;
-        plan->twice += is_in_use ? used : i->root != i->id && own < used ? used - own : 0;
+        lasting += is_in_use ? used : i->root != i->id && own < used ? used - own : 0;
         largest = !is_in_use && used > largest ? used : largest;
+        of_small += !is_in_use && used <= BATCH_BYTES_MAX ? used : 0;
     }
     json_decref(clients);
     if (plan->volumes > 0 && used_by_volumes(j, &of_volumes, p) < 0)
         return -1;
     plan->data += of_volumes;
-    plan->twice += largest > of_volumes ? largest : of_volumes;
-    if (after > before && plan->data > plan->twice)
-        plan->twice += (uint64_t)((double)(plan->data - plan->twice) * (1 - before / after));
+    const uint64_t single = largest > of_volumes ? largest : of_volumes;
+    const uint64_t batch = at_most(of_small, BATCH_BYTES_MAX);
+    plan->twice = with_growth(j, plan->data, lasting + single);
+    plan->twice_in_batches =
+        with_growth(j, plan->data, lasting + (batch > single ? batch : single));
     return 0;
-}
-
-static uint64_t at_most(uint64_t bytes, uint64_t most)
-{
-    return bytes < most ? bytes : most;
 }
 
 /* Returns the free bytes on the pool's OSDs, counting at most `share` in each place
@@ -397,7 +417,8 @@ static int refuse_spread(const struct job *j, struct map_spread spread, struct p
 
 static int check_space(struct job *j, const struct plan *plan, struct problem *p)
 {
-    const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
+    const uint32_t parts = j->wanted.data_shards != 0 ? j->wanted.data_shards : 1;
+    const uint64_t share = plan->twice / parts, least = share * j->wanted.replicas;
     struct map_spread spread;
     char need[32], there[32];
     json_t *osds;
@@ -407,12 +428,12 @@ static int check_space(struct job *j, const struct plan *plan, struct problem *p
     const uint64_t space = usable_space(j, osds, share, &spread);
     json_decref(osds);
     j->is_planned = true;
-    j->needs = share * j->wanted.replicas;
-    size_to_str(j->needs, need, sizeof(need));
+    j->needs = plan->twice_in_batches / parts * j->wanted.replicas;
+    size_to_str(least, need, sizeof(need));
     size_to_str(space, there, sizeof(there));
     if (spread.places < j->wanted.replicas)
         return refuse_spread(j, spread, p);
-    if (space >= j->needs)
+    if (space >= least)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_room",
                 "the conversion needs %s on the pool's disks, and they can take %s", need, there);
@@ -602,32 +623,49 @@ static bool may_share_batch(const struct job *j, const struct map_image *i)
            !is_needed(m, i) && check_images(j, i->root, &refusal) == 0;
 }
 
+/* Shortens the batch to that much data, but keeps its first image. */
+static void trim_batch(struct job *j, uint64_t bytes_max)
+{
+    struct convert *k = &j->k;
+    uint64_t bytes = 0;
+
+    for (uint32_t n = 0; n < k->count; n++) {
+        const struct map_image *i = map_image(convert_map(k), k->items[n].image);
+        bytes += bytes_of(j, i->name, "used_bytes", i->size);
+        if (bytes > bytes_max)
+            k->count = n > 0 ? n : 1;
+    }
+}
+
 /* Adds the small, idle images that follow the batch's first, if that is one too. */
 static int fill_batch(struct job *j, bool are_clones, struct problem *p)
 {
     struct convert *k = &j->k;
     const struct map *m = convert_map(k);
     const struct map_image *i = map_image(m, k->items->image);
-    uint64_t bytes[IMAGE_STEPS_MAX], sum = 0, size = 0; /* bytes: of the items up to each */
     struct convert_space space;
+    uint64_t size = 0;
 
     /* Each image gets a snapshot, and each of its snapshots a twin. */
     if (2 * (m->snapshots_count + IMAGE_STEPS_MAX) > META_SNAPSHOTS_MAX ||
         m->images_count + IMAGE_STEPS_MAX > META_IMAGES_MAX)
         return 0;
     for (uint32_t n = 0; n < IMAGE_STEPS_MAX && i != NULL && may_share_batch(j, i); n++) {
-        bytes[n] = sum += bytes_of(j, i->name, "used_bytes", i->size);
         size += i->size;
-        if (sum > BATCH_BYTES_MAX || size > BATCH_SIZE_MAX)
+        if (size > BATCH_SIZE_MAX)
             break;
         if (n > 0)
             convert_add(k, i);
         i = next_image(j, are_clones, i->id);
     }
-    if (k->count > 1 && convert_query_space(j->transfer, j->to.name, &space, p) < 0)
+    if (k->count > 1)
+        trim_batch(j, BATCH_BYTES_MAX);
+    if (k->count == 1)
+        return 0;
+    /* The list may be hours old, and the images may have grown since. */
+    if (list_images(j, p) < 0 || convert_query_space(j->transfer, j->to.name, &space, p) < 0)
         return -1;
-    while (k->count > 1 && bytes[k->count - 1] > space.free_bytes / BATCH_SPACE_PART)
-        k->count--;
+    trim_batch(j, at_most(space.free_bytes / BATCH_SPACE_PART, BATCH_BYTES_MAX));
     return 0;
 }
 
@@ -861,9 +899,7 @@ static int resume(struct job *j, bool is_dry, struct problem *p)
 
 static int run(struct job *j, struct problem *p)
 {
-    if (open_client(j, p) < 0 ||
-        api_request(&j->transfer->target, "GET", "images", NULL, &j->images, p) < 0 ||
-        find_pools(j, p) < 0)
+    if (open_client(j, p) < 0 || list_images(j, p) < 0 || find_pools(j, p) < 0)
         return -1;
     const bool is_dry = j->options->is_dry;
     if (j->cancels)

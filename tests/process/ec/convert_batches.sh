@@ -39,6 +39,11 @@ for n in $(seq $count); do
 done
 until_true 30 are_closed || fail "clients stay"
 
+has_data() { cli -o json image list | jq -e "map(select(.pool == \"$1\") | .used_bytes) | min >= $2" >/dev/null; }
+until_true 30 has_data p 8192 || fail "the images' usage is not reported"
+cli -o json pool convert p --ec 2+1 --dry-run | jq -e ".needs_bytes >= 64 * 8192 * 3 / 2" >/dev/null ||
+    fail "the space that is needed does not hold a batch"
+
 before=$(entries)
 quiet pool convert p --ec 2+1
 spent=$(($(entries) - before))
@@ -46,7 +51,7 @@ echo "$count images took $spent entries"
 [ "$spent" -le $((4 * count)) ] || fail "that is more than 4 for each"
 is_as_before "with the code"
 
-# The command is killed while a batch is frozen.
+# The command is interrupted, and then killed, while a batch is frozen.
 are_frozen() { cli meta dump | jq -e '.note | map(select(.frozen > 0)) | length > 1' >/dev/null; }
 stop_while_frozen() { # OPTION...
     "${sk[@]}" pool convert p "$@" >"$dir/convert.out" 2>&1 &
@@ -59,11 +64,19 @@ stop_while_frozen() { # OPTION...
     wait "$tool" || fail "a conversion in small steps ended with $?"
     return 1
 }
-for _ in $(seq 10); do
-    ! stop_while_frozen --replicas 3 || break
-    quiet pool convert p --ec 2+1
-done
-are_frozen || fail "no batch is seen frozen"
+catch_frozen() {
+    for _ in $(seq 10); do
+        ! stop_while_frozen --replicas 3 || return 0
+        quiet pool convert p --ec 2+1
+    done
+    fail "no batch is seen frozen"
+}
+catch_frozen
+kill -INT "$tool"
+kill -CONT "$tool"
+wait "$tool" && fail "it was not interrupted"
+cli meta dump | jq -e '.note | all(.frozen == 0)' >/dev/null || fail "an interrupt leaves images read-only"
+catch_frozen
 { kill -KILL "$tool" && wait "$tool"; } 2>/dev/null && fail "it was not killed"
 quiet pool convert p --resume
 is_as_before "after a kill"
@@ -82,3 +95,24 @@ refused 1 "rotten: snapshot pool-convert.*cannot be read at byte 65536" "${sk[@]
 are_in q '["rotten"]' || fail "an image that cannot be read has held up its batch"
 for name in first last; do io $name "read -P 7 0 1M" || fail "$name differs"; done
 io rotten "write -P 7 0 4k" || fail "the image that has failed is not writable"
+
+# Images grow beyond a batch while the command runs. A full pipe holds it at its first line, when it has listed them.
+quiet pool create r --pgs 8
+for name in one two; do quiet image create $name 8M --pool r; done
+until_true 30 has_data r 0 || fail "the images' usage is not reported"
+mkfifo "$dir/pipe"
+exec {pipe}<>"$dir/pipe"
+dd if=/dev/zero of="$dir/pipe" bs=4k oflag=nonblock 2>/dev/null || true
+quiet jobs pause convert
+quiet pool convert r --ec 2+1 --background
+quiet pool set r.new --quota 32M
+"${sk[@]}" pool convert r --resume >"$dir/pipe" {pipe}>&- &
+tool=$!
+pids+=("$tool")
+until_true 30 grep -q pipe_w "/proc/$tool/wchan" || fail "the command does not wait for its output"
+for name in one two; do io $name "write -P 7 0 6M" || fail "$name cannot be written"; done
+until_true 30 has_data r $((6 << 20)) || fail "the images' growth is not reported"
+exec {out}<"$dir/pipe" {pipe}>&-
+tr -d '\0' <&"$out" >"$dir/convert.out"
+wait "$tool" || fail "the conversion of images that have grown ended with $?"
+has '^Copying one\.$' <"$dir/convert.out" || fail "a batch takes over a quarter of the space: $(cat "$dir/convert.out")"
