@@ -562,8 +562,8 @@ static void flight_start(struct image_flight *f, struct image_io *io, struct ima
 void image_io_together(struct image_io *io, struct image_step *steps, uint32_t count)
 {
     struct image_flight *flights = mem_zalloc((count + 1) * sizeof(*flights));
-    bool must_end = false,
-         is_abandoned = false; /* only a fence points to nothing of the caller's */
+    bool must_end = false; /* commands and snapshots point to the caller's memory */
+    bool is_abandoned = false;
 
     check(io->steps_awaited == 0);
     for (uint32_t i = 0; i < count; i++) {

@@ -246,22 +246,23 @@ static int name_unreadable(const struct convert *k, const struct convert_item *x
 }
 
 /*
- * After a failed copy, frees the rings for the other items. That waits for the writes in flight, as
- * frozen images must not. Then the others stay instead.
+ * After a failed copy, frees the rings for the other items. That waits for the writes in flight.
+ * Frozen images must not wait, so they stay in their pool instead.
  */
 static void give_up_copy(struct convert *k, const struct convert_item *failed)
 {
     struct problem interrupted;
 
-    if (next_item(k, NULL) != NULL && !failed->is_frozen &&
-        image_ring_abandon(&k->from, &interrupted) == 0 &&
-        image_ring_abandon(&k->to, &interrupted) == 0) {
+    if (failed->is_frozen || next_item(k, NULL) == NULL) {
+        for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
+            leave(x, "another image of its batch could not be copied");
+    } else if (image_ring_abandon(&k->from, &interrupted) < 0 ||
+               image_ring_abandon(&k->to, &interrupted) < 0) {
+        fail_all(k, &interrupted);
+    } else {
         client_handle_close(k->from.handle);
         client_handle_close(k->to.handle);
-        return;
     }
-    for (struct convert_item *x = NULL; (x = next_item(k, x)) != NULL;)
-        leave(x, "another image of its batch could not be copied");
 }
 
 /* Copies the snapshot that the copy is aimed at. If none is left, x->snapshot becomes 0, and the image
