@@ -27,8 +27,9 @@ static enum shortage shortage_of(const struct room_of_pool *room)
 }
 
 /*
- * A run snapshots one group after another. So it is reading the images of its newest snapshots,
- * which were taken at one moment, and needs their older ones as bases.
+ * In a pool with a quota, a run snapshots each group only in its turn (backup/cluster/run.c). So it
+ * is reading the images of its newest snapshots, which were taken at one moment, and needs their
+ * older ones as bases.
  */
 static bool run_reads_image(const struct map *map, uint32_t target, uint64_t image)
 {

@@ -1,6 +1,6 @@
 /*
  * Commands that convert a pool between replication and erasure coding. Its images move to a second
- * pool, one by one, and that pool takes the first one's name in the end. A tool moves the data
+ * pool, each by itself, and that pool takes the first one's name in the end. A tool moves the data
  * (transfer/pool_convert.c). All its progress is recorded here, so it may die at any time, or run
  * twice. A single image moves to an existing pool by the same commands (apply_move.c).
  *

@@ -80,6 +80,16 @@ step("an unchanged image costs at most one entry, and no request")
 spent = cost("backup", "run", "far")
 assert spent["entries"] <= COUNT and spent["requests"] <= 0.3 * COUNT, spent
 
+step("a run notices that an unchanged image's index is missing, and uploads it again")
+packs = sorted(row["Key"] for row in store.files("backups", "far/packs/"))
+assert len(packs) == 2 * COUNT, len(packs)
+for key in packs[3], packs[6]:  # one image's index, and another's data
+    store.s3.delete_object(Bucket="backups", Key=key)
+site("backup", "run", "far")
+assert [point["state"] for point in site("backup", "list", "far")] == ["damaged", "damaged", "ok"]
+for name in names[1], names[3]:
+    assert site.restored("far", name) == contents[name] + bytes(MIB - 4 * KIB), name
+
 step("the indexes of changed images are downloaded together")
 for name in names[::2]:
     change(name, name + "again")
