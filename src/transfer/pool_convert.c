@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "admin/admin.h"
 #include "admin/health/status.h"
@@ -25,7 +26,8 @@ enum {
     SCHEME_MAX = 32,
     TAKE_OVER_MS = 3500, /* the time for the leader to stop its background run */
     SPACE_WAIT_MS = 1000,
-    SPACE_WAITS = 5, /* enough for the OSDs to report space that was just freed */
+    SPACE_WAITS = 5,       /* enough for the OSDs to report space that was just freed */
+    LIST_MS_PER_IMAGE = 1, /* see list_images() */
 };
 
 /* A batch is stored twice until it has moved. It is frozen while the extents of all its images are
@@ -43,7 +45,8 @@ struct job {
     bool cancels, resumes, flattens, is_under_way;
     bool is_handed_over;      /* this call has handed the conversion to the cluster */
     struct map_pool from, to; /* `to` is set only if is_under_way */
-    json_t *images;           /* the API's list of images, as of list_images() */
+    json_t *images;           /* the API's rows of images by name, as of list_images() */
+    uint64_t images_until_ns; /* when they are due to be listed again */
     uint32_t moved, left;
     bool is_planned;  /* this call has planned the conversion */
     uint64_t needs;   /* the most extra disk space that the plan needs, in bytes */
@@ -246,27 +249,36 @@ static int check_no_move(const struct job *j, struct problem *p)
 
 /* ---- Space ---- */
 
+/* Images grow while a conversion runs. But a list takes time by its length, so it is kept for a
+ * time in proportion: otherwise the lists for all batches would take quadratic time. */
 static int list_images(struct job *j, struct problem *p)
 {
+    json_t *rows, *row;
+    size_t n;
+
+    if (j->images != NULL && loop_now(j->k.io.loop) < j->images_until_ns)
+        return 0;
+    if (api_request(&j->transfer->target, "GET", "images", NULL, &rows, p) < 0)
+        return -1;
     json_decref(j->images);
-    j->images = NULL;
-    return api_request(&j->transfer->target, "GET", "images", NULL, &j->images, p);
+    j->images = json_object();
+    json_array_foreach(rows, n, row)
+    {
+        json_object_set(j->images, api_text_of(row, "name"), row);
+    }
+    j->images_until_ns =
+        loop_now(j->k.io.loop) + json_array_size(rows) * LIST_MS_PER_IMAGE * NS_PER_MS;
+    json_decref(rows);
+    return 0;
 }
 
 /* Returns the image's figure `key` from the API's list, or `unknown`. The bytes include snapshots,
  * but not redundancy. */
 static uint64_t bytes_of(const struct job *j, const char *image, const char *key, uint64_t unknown)
 {
-    const json_t *row;
-    size_t n;
+    const json_t *bytes = json_object_get(json_object_get(j->images, image), key);
 
-    json_array_foreach(j->images, n, row)
-    {
-        if (strcmp(api_text_of(row, "name"), image) == 0 &&
-            json_is_integer(json_object_get(row, key)))
-            return (uint64_t)api_number_of(row, NULL, key);
-    }
-    return unknown;
+    return json_is_integer(bytes) ? (uint64_t)json_integer_value(bytes) : unknown;
 }
 
 struct plan {
@@ -301,11 +313,6 @@ static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p
     json_decref(images);
     *out = bytes > 0 ? (uint64_t)bytes : 0;
     return 0;
-}
-
-static uint64_t at_most(uint64_t bytes, uint64_t most)
-{
-    return bytes < most ? bytes : most;
 }
 
 /* Adds to `twice` what the rest of the data grows by, if the new scheme takes more space. */
@@ -349,11 +356,10 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     if (plan->volumes > 0 && used_by_volumes(j, &of_volumes, p) < 0)
         return -1;
     plan->data += of_volumes;
-    const uint64_t single = largest > of_volumes ? largest : of_volumes;
-    const uint64_t batch = at_most(of_small, BATCH_BYTES_MAX);
+    const uint64_t single = MAX(largest, of_volumes);
+    const uint64_t batch = MIN(of_small, BATCH_BYTES_MAX);
     plan->twice = with_growth(j, plan->data, lasting + single);
-    plan->twice_in_batches =
-        with_growth(j, plan->data, lasting + (batch > single ? batch : single));
+    plan->twice_in_batches = with_growth(j, plan->data, lasting + MAX(batch, single));
     return 0;
 }
 
@@ -380,15 +386,15 @@ static uint64_t usable_space(const struct job *j, const json_t *osds, uint64_t s
         const bool is_known = json_is_integer(json_object_get(row, "free_bytes"));
         const uint64_t left = is_known ? (uint64_t)api_number_of(row, NULL, "free_bytes") : o->size;
         if (j->from.domain == MAP_DOMAIN_OSD)
-            space += at_most(left, share);
+            space += MIN(left, share);
         else
             on_node[node - m->nodes] += left;
         is_usable[o - m->osds] = true;
     }
     for (uint32_t i = 0; i < m->nodes_count; i++)
-        in_domain[locations[i]] += at_most(on_node[i], share);
+        in_domain[locations[i]] += MIN(on_node[i], share);
     for (uint32_t i = 0; i < m->nodes_count; i++)
-        space += at_most(in_domain[i], share * map_pool_per_domain(&j->from));
+        space += MIN(in_domain[i], share * map_pool_per_domain(&j->from));
     *spread = map_measure_spread(m, &j->from, is_usable);
     free(is_usable);
     free(in_domain);
@@ -662,10 +668,9 @@ static int fill_batch(struct job *j, bool are_clones, struct problem *p)
         trim_batch(j, BATCH_BYTES_MAX);
     if (k->count == 1)
         return 0;
-    /* The list may be hours old, and the images may have grown since. */
     if (list_images(j, p) < 0 || convert_query_space(j->transfer, j->to.name, &space, p) < 0)
         return -1;
-    trim_batch(j, at_most(space.free_bytes / BATCH_SPACE_PART, BATCH_BYTES_MAX));
+    trim_batch(j, MIN(space.free_bytes / BATCH_SPACE_PART, BATCH_BYTES_MAX));
     return 0;
 }
 
