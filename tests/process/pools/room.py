@@ -176,15 +176,20 @@ def wait_until_freed():
         time.sleep(0.5)
 
 
+def wait_until_left(what, free, tolerance=TOLERANCE):
+    """A volume frees a file's data in the background."""
+    end = time.monotonic() + 150
+    while left() < free - tolerance and time.monotonic() < end:
+        print(f"{what}: not freed yet", flush=True)
+    expect(what, left(), free, tolerance)
+
+
 def what_is_deleted_counts_until_it_is_gone():
     file = CLIENT.make(CREATE, X, "removed", GUARDED)
     assert fill_nfs(file, 0, 8) == 8
     free = left() + 8
     CLIENT.remove(X, "removed")
-    end = time.monotonic() + 150
-    while left() < free - 2 and time.monotonic() < end:
-        print("the removed file is not freed yet", flush=True)
-    expect("8 MiB removed over NFS", left(), free, 2)
+    wait_until_left("8 MiB removed over NFS", free, 2)
     cli("image", "delete", "vm", "--yes", "--now")
     time.sleep(2)
     pool = cli("pool", "list")[0]
@@ -217,7 +222,7 @@ def each_gateway_finds_the_end_where_it_was_said():
     expect("written over NFS, then no space left", fill_nfs(file, 0, 4096), free)
     everybody_is_full()
     CLIENT.cut(file, 0)
-    left()
+    wait_until_left("the file is cut", free)
     time.sleep(2)  # primaries hear of their members' room with the next lease
     free = left()
     expect("written over S3, then no space left", fill_s3(4096), free)
