@@ -55,6 +55,15 @@ load_off() {
 
 # ---- Nodes ----
 
+# Recovery yields to clients, down to 50 ms of each second where copies are slow, as on a busy machine. It must not stand still.
+becomes_whole() { # NODE
+    local before=-1 now
+    until until_true 30 is_whole "$1"; do
+        now=$("$skerry" --admin "$(of "$1" admin)" -o json status | jq .pgs.whole) && [ "$now" -gt "$before" ] || return 1
+        before=$now
+    done
+}
+
 # replace INDEX PROGRAM: that node stops in order, and starts with this program. Then all is whole, by every node's word.
 replace() {
     local pid i
@@ -63,8 +72,8 @@ replace() {
     until_true 20 has_no_files "$pid" || fail "node $1 does not stop"
     node_restart "$1" "$2"
     for i in 0 1 2; do
-        until_true 60 is_whole $i ||
-            fail "not whole by node $i, 60 s after node $1 was replaced: $("$skerry" --admin "$(of $i admin)" -o json status)"
+        becomes_whole $i ||
+            fail "not whole by node $i, after node $1 was replaced: $("$skerry" --admin "$(of $i admin)" -o json status)"
     done
     sleep 2 # under load
 }
