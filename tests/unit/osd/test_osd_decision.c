@@ -528,6 +528,41 @@ static void an_evident_lapse_is_found_and_no_sound_member_is_accused(void **stat
     assert_true(found > SEEDS / 20);
 }
 
+/* In both histories member 0 has an object's first write, member 1 lacks it, member 2 is absent, and
+ * no W covers it. So even a write without a predecessor needs its second phase. */
+static void only_its_commit_tells_a_lost_first_write_from_a_torn_one(void **state)
+{
+    struct history torn = {
+        .code = {.k = 2, .n = 3},
+        .members_count = 3,
+        .writes_count = 1,
+        .writes = {[1] = {.holders = 0x1}},
+        .logs_stable = true,
+        .set = 0x7,
+        .participants = 0x3,
+    };
+    struct round r;
+
+    (void)state;
+    prng_init(&torn.prng, torn.seed);
+    struct history lost = torn;
+    lost.writes[1] = (struct write){.is_acked = true, .holders = 0x5};
+    lost.committed[0] = 1;
+    lost.faulty = 0x2;
+
+    decide(&torn, &r);
+    assert_int_equal(r.d.outcome, DECISION_RECONCILE);
+    assert_int_equal(object_of(&r.d, 0)->action, OBJECT_ROLL_BACK);
+    assert_false(has_rollback_in_doubt(&r.d));
+    decision_deinit(&r.d);
+
+    decide(&lost, &r);
+    assert_int_equal(r.d.outcome, DECISION_WAIT);
+    assert_int_equal(object_of(&r.d, 0)->action, OBJECT_KEEP);
+    assert_int_equal(members_of(&r.d, r.d.lapsed), lost.faulty);
+    decision_deinit(&r.d);
+}
+
 static void the_order_of_members_and_of_lists_does_not_matter(void **state)
 {
     struct round a, b;
@@ -559,6 +594,7 @@ int main(void)
         cmocka_unit_test(a_version_rolls_forward_from_k_shards_and_otherwise_back),
         cmocka_unit_test(shards_lose_no_acknowledged_write_without_knowing),
         cmocka_unit_test(an_evident_lapse_is_found_and_no_sound_member_is_accused),
+        cmocka_unit_test(only_its_commit_tells_a_lost_first_write_from_a_torn_one),
         cmocka_unit_test(the_order_of_members_and_of_lists_does_not_matter),
     };
 
