@@ -1,29 +1,16 @@
 """Starts one of the real S3 servers that servers.sh provides: on loopback, and without telemetry or update checks."""
 
 import atexit
-import contextlib
-import json
-import os
-import socket
-import subprocess
 import time
 
 import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
-
-KEY = {"id": "backup", "secret": "backup-secret"}
-
-
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+from s3_servers import KEY, MINIO_SETTINGS, free_ports, seaweedfs_commands, start_server, stop_server
 
 
 def minio(home, port):
-    settings = {"MINIO_ROOT_USER": KEY["id"], "MINIO_ROOT_PASSWORD": KEY["secret"], "MINIO_UPDATE": "off",
-                "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "1"}
-    return ["minio", "server", "--address", f"127.0.0.1:{port}", home / "data"], settings
+    return ["minio", "server", "--address", f"127.0.0.1:{port}", home / "data"], MINIO_SETTINGS
 
 
 def rclone(home, port):
@@ -32,14 +19,7 @@ def rclone(home, port):
 
 
 def seaweedfs(home, port):
-    identity = {"name": "backup", "credentials": [{"accessKey": KEY["id"], "secretKey": KEY["secret"]}], "actions": ["Admin"]}
-    (home / "s3.json").write_text(json.dumps({"identities": [identity]}))
-    names = ["s3.port.grpc"] + [f"{part}.port{kind}" for part in ("master", "volume", "filer") for kind in ("", ".grpc")]
-    others = [other for other in free_ports(len(names) + 1) if other != port]
-    return ["weed", "server", f"-dir={home}/data", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
-            "-master.peers=none", "-master.volumeSizeLimitMB=64", "-volume.max=64", "-volume.preStopSeconds=0",
-            f"-filer.localSocket={home}/filer.sock", "-s3", f"-s3.config={home}/s3.json", f"-s3.localSocket={home}/s3.sock",
-            f"-s3.port={port}", "-s3.port.iceberg=0", *(f"-{name}={other}" for name, other in zip(names, others))], {}
+    return [*seaweedfs_commands([home], port)[0], "-master.volumeSizeLimitMB=64"], {}
 
 
 class Server:
@@ -48,9 +28,7 @@ class Server:
         (home / "data").mkdir(parents=True)
         command, settings = {"minio": minio, "rclone": rclone, "seaweedfs": seaweedfs}[name](home, port)
         self.url, self.key = f"http://127.0.0.1:{port}", KEY
-        with (folder / f"{name}.out").open("w") as log:
-            self.process = subprocess.Popen(command, env={"PATH": os.environ["PATH"], "HOME": str(home), **settings},
-                                            cwd=home, stdout=log, stderr=log)
+        self.process = start_server(command, settings, home, folder / f"{name}.out")
         atexit.register(self.stop)
         self.await_first_object()
 
@@ -69,5 +47,4 @@ class Server:
                 time.sleep(0.2)
 
     def stop(self):
-        self.process.kill()
-        self.process.wait()
+        stop_server(self.process)
