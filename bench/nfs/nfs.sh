@@ -1,5 +1,6 @@
 #!/bin/bash
 # NFS calls per second of Skerry (three nodes, three replicas) beside nfs-ganesha (one copy), on the disk of $TMPDIR.
+# With --baseline, another build takes the place of nfs-ganesha and rpcbind, which are then not needed.
 #
 #   bench/nfs/nfs.sh BUILD_DIR [--help] [OPTION...]
 #
