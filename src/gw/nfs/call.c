@@ -51,16 +51,18 @@ static struct metric_times *call_times(enum nfs_procedure procedure, struct nfs_
     return nfs_changes(procedure) ? &st->change_times : &st->look_times;
 }
 
-static void call_count(const struct nfs_call *call, enum nfs_error error)
+static void call_count(struct nfs_call *call, enum nfs_error error)
 {
     struct nfs_server *s = call->conn->server;
+    const uint64_t now = loop_now(s->loop);
     enum nfs_procedure procedure = (enum nfs_procedure)call->rpc.procedure;
 
     s->status.calls_total[procedure]++;
     if (error != NFS_OK)
         s->status.errors_total[procedure]++;
     else
-        metric_time(call_times(procedure, &s->status), loop_now(s->loop) - call->started_ns);
+        metric_time(call_times(procedure, &s->status), now - call->timed_ns);
+    call->timed_ns = now;
 }
 
 static void call_answer_nfs(struct nfs_call *call, struct nfs_result *r)
@@ -615,7 +617,7 @@ static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
     call->rpc = *rpc;
     call->args = *args;
     call->caller = c->client_id;
-    call->started_ns = loop_now(c->server->loop);
+    call->started_ns = call->timed_ns = loop_now(c->server->loop);
     call->came_ns = c->came_ns;
     call->quiet = c->quiet;
     call->reply = xdr_out(call->reply_bytes, sizeof(call->reply_bytes));

@@ -120,6 +120,7 @@ struct nfs_call {
     uint8_t *buf;
     uint32_t filled, need; /* bytes of its record in buf; at most */
     uint64_t started_ns;
+    uint64_t timed_ns;      /* its latency counts from here: in a COMPOUND, for each procedure */
     uint64_t came_ns;       /* not before this did it reach this machine */
     struct nfs_quiet quiet; /* the connection's last one then */
 
