@@ -262,6 +262,8 @@ uint64_t nfs4_open_note_lock(struct nfs4_compound *c);
 bool nfs4_may_be_open_for_writing(const struct nfs4_compound *c);
 bool nfs4_is_open_stateid(
     const struct nfs4_compound *c); /* the operation's, for the current file */
+bool nfs4_is_open_stateid_of(const struct nfs4_compound *c, const struct nfs4_file *f,
+                             struct nfs4_stateid stateid);
 void nfs4_put_stateid(struct nfs4_compound *c,
                       struct nfs4_stateid stateid); /* and makes it current */
 
@@ -269,5 +271,7 @@ void nfs4_put_stateid(struct nfs4_compound *c,
 nfs4_step_fn nfs4_lock, nfs4_lockt, nfs4_locku, nfs4_test_stateid, nfs4_free_stateid;
 /* For I/O under the operation's stateid. If that is a lock's, the volume's owner will check it. */
 enum nfs4_status nfs4_use_stateid(struct nfs4_compound *c, struct fs_request *request);
+enum nfs4_status nfs4_use_stateid_of(const struct nfs4_compound *c, const struct nfs4_file *f,
+                                     struct nfs4_stateid stateid, struct fs_request *request);
 
 #endif /* GW_NFS_V4_INTERNAL_H */

@@ -21,20 +21,27 @@ static bool stateid_is_anonymous(struct nfs4_stateid stateid)
     return stateid.id == UINT64_MAX && stateid.volume == UINT32_MAX && stateid.seqid == UINT32_MAX;
 }
 
-static enum nfs4_status use_holder(const struct nfs4_compound *c, struct fs_lock *lock)
+static enum nfs4_status use_holder(const struct nfs4_compound *c, const struct nfs4_file *f,
+                                   struct nfs4_stateid stateid, struct fs_lock *lock)
 {
-    if (!stateid_is_lock(c->op.stateid) || c->op.stateid.volume != c->current.volume)
+    if (!stateid_is_lock(stateid) || stateid.volume != f->volume)
         return NFS4ERR_BAD_STATEID;
     lock->client = c->client;
-    lock->holder = c->op.stateid.id;
+    lock->holder = stateid.id;
     return NFS4_OK;
+}
+
+enum nfs4_status nfs4_use_stateid_of(const struct nfs4_compound *c, const struct nfs4_file *f,
+                                     struct nfs4_stateid stateid, struct fs_request *request)
+{
+    if (stateid_is_anonymous(stateid) || nfs4_is_open_stateid_of(c, f, stateid))
+        return NFS4_OK;
+    return use_holder(c, f, stateid, &request->lock);
 }
 
 enum nfs4_status nfs4_use_stateid(struct nfs4_compound *c, struct fs_request *request)
 {
-    if (stateid_is_anonymous(c->op.stateid) || nfs4_is_open_stateid(c))
-        return NFS4_OK;
-    return use_holder(c, &request->lock);
+    return nfs4_use_stateid_of(c, &c->current, c->op.stateid, request);
 }
 
 /* No procedure of version 3 matches these. */
@@ -95,7 +102,8 @@ static enum nfs4_status lock_fail(struct nfs4_compound *c)
 
 static enum nfs4_status lock_as_holder(struct nfs4_compound *c, enum fs_op code)
 {
-    const enum nfs4_status status = use_holder(c, lock_request(c, code));
+    const enum nfs4_status status =
+        use_holder(c, &c->current, c->op.stateid, lock_request(c, code));
 
     return status != NFS4_OK ? status : nfs4_execute(c, lock_put, lock_fail);
 }

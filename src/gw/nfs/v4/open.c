@@ -15,21 +15,26 @@
 
 /* ---- Stateids ---- */
 
-static uint64_t file_key(const struct nfs4_compound *c)
+static uint64_t file_key(const struct nfs4_compound *c, const struct nfs4_file *f)
 {
-    return mix64(mix64(c->client ^ c->current.volume) ^ c->current.file);
+    return mix64(mix64(c->client ^ f->volume) ^ f->file);
 }
 
-static uint64_t stateid_make(const struct nfs4_compound *c, uint64_t from)
+static uint64_t stateid_make(const struct nfs4_compound *c, const struct nfs4_file *f,
+                             uint64_t from)
 {
-    return from >> 32 << 32 | (uint32_t)mix64(file_key(c) ^ from >> 32);
+    return from >> 32 << 32 | (uint32_t)mix64(file_key(c, f) ^ from >> 32);
+}
+
+bool nfs4_is_open_stateid_of(const struct nfs4_compound *c, const struct nfs4_file *f,
+                             struct nfs4_stateid stateid)
+{
+    return stateid.volume == NFS4_OPEN_STATE && stateid.id == stateid_make(c, f, stateid.id);
 }
 
 bool nfs4_is_open_stateid(const struct nfs4_compound *c)
 {
-    const struct nfs4_stateid *stateid = &c->op.stateid;
-
-    return stateid->volume == NFS4_OPEN_STATE && stateid->id == stateid_make(c, stateid->id);
+    return nfs4_is_open_stateid_of(c, &c->current, c->op.stateid);
 }
 
 bool nfs4_may_be_open_for_writing(const struct nfs4_compound *c)
@@ -65,7 +70,7 @@ static uint64_t client_visit(const struct nfs4_compound *c)
 
 static uint64_t owner_key(const struct nfs4_compound *c)
 {
-    return c->open_owner ^ file_key(c) ^ client_visit(c);
+    return c->open_owner ^ file_key(c, &c->current) ^ client_visit(c);
 }
 
 /* The ID that open_record() would return now. */
@@ -73,7 +78,7 @@ static uint64_t open_id(const struct nfs4_compound *c)
 {
     const struct nfs4_open *open = nfs4_open_of_owner(c->v4, owner_key(c));
 
-    return open != NULL ? open->stateid.id : stateid_make(c, nfs4_operation_id(c));
+    return open != NULL ? open->stateid.id : stateid_make(c, &c->current, nfs4_operation_id(c));
 }
 
 static struct nfs4_stateid open_record(struct nfs4_compound *c)
