@@ -138,6 +138,19 @@ static inline void v4_on_range(struct v4_client *c, uint32_t opcode, struct nfs4
     xdr_put_u64(&c->out, len);
 }
 
+/* From the saved file to the current one, as Linux asks for a large one. */
+static inline void v4_copy(struct v4_client *c, struct nfs4_stateid from_stateid,
+                           struct nfs4_stateid to_stateid, uint64_t from, uint64_t to, uint64_t len)
+{
+    V4_OP(c, NFS4_COPY);
+    nfs4_stateid_put(&c->out, from_stateid);
+    nfs4_stateid_put(&c->out, to_stateid);
+    xdr_put_u64(&c->out, from);
+    xdr_put_u64(&c->out, to);
+    xdr_put_u64(&c->out, len);
+    V4_WORDS(c, true, false, 0);
+}
+
 static inline void v4_seek(struct v4_client *c, struct nfs4_stateid stateid, uint32_t offset,
                            uint32_t what)
 {

@@ -675,7 +675,7 @@ static bool call_is_late(const struct nfs_conn *c, const struct onc_call *rpc)
              (rpc->version == 4 || nfs_changes((enum nfs_procedure)rpc->procedure))));
 }
 
-/* It gets the buffer that its first READ, WRITE or READDIR would get in version 3. */
+/* It gets the buffer that its first READ, WRITE or READDIR would get in version 3. A COPY counts as a READ. */
 static struct nfs_call *call_start_compound(struct nfs_conn *c, struct onc_call *rpc)
 {
     struct nfs4_head head;

@@ -273,6 +273,8 @@ static void write_take_permission(struct nfs_call *call)
         write_skip(call);
     } else if (write_may_be_late(call)) {
         write_give_up(call);
+    } else if (call->failure != NFS_OK) { /* a COPY has no data for it (v4/README.md, X10) */
+        write_report(call, FS_NOT_WRITTEN);
     } else if (m->request.zeroes) {
         write_zeros(call);
     } else if (m->reply.wants_bytes) {

@@ -472,7 +472,7 @@ static void each_operation_is_checked_against_the_export(void **state)
 
 static void version_4_1_gains_nothing_and_4_2_refuses_the_rest(void **state)
 {
-    static const uint32_t missing[] = {60, 61, 63, 64, 65, 66, 67, 68, 70, 71};
+    static const uint32_t missing[] = {61, 63, 64, 65, 66, 67, 68, 70, 71};
 
     (void)state;
     for (size_t i = 0; i < COUNT_OF(missing); i++) {
@@ -580,6 +580,332 @@ static void space_is_changed_only_in_files_and_under_a_valid_stateid(void **stat
     }
 }
 
+/* ---- COPY, from `source` to Ann's file ---- */
+
+#define MIB       (UINT32_C(1) << 20)
+#define GIB       (UINT64_C(1) << 30)
+#define ANONYMOUS ((struct nfs4_stateid){0})
+
+static uint8_t source[NFS_HANDLE_SIZE];
+static struct nfs4_stateid source_open;
+static uint64_t copied;
+
+/* The source has `len` bytes of zeros, which count as data. */
+static void open_both(uint32_t len, uint32_t source_mode, uint32_t target_mode)
+{
+    assert_int_equal(world_open(w, &ann, "source", source_mode), NFS4_OK);
+    memcpy(source, ann.file, sizeof(source));
+    source_open = ann.open;
+    if (len > 0) {
+        v4_begin(&ann.c, source);
+        v4_on_range(&ann.c, NFS4_ALLOCATE, source_open, 0, len);
+        ASK(ann, NFS4_OK);
+    }
+    assert_int_equal(world_open(w, &ann, "target", target_mode), NFS4_OK);
+}
+
+static void bob_writes(const uint8_t *file, uint32_t offset, uint32_t len, uint8_t fill)
+{
+    v4_begin(&bob.c, file);
+    v4_write(&bob.c, ANONYMOUS, offset, len, fill);
+    ASK(bob, NFS4_OK);
+}
+
+static void bob_resizes(const uint8_t *file, uint64_t size)
+{
+    v4_begin(&bob.c, file);
+    V4_OP(&bob.c, NFS4_SETATTR, 0, 0, 0, 0, 1, 1 << FATTR4_SIZE, 8);
+    xdr_put_u64(&bob.c.out, size);
+    ASK(bob, NFS4_OK);
+}
+
+static bool target_has(uint32_t offset, uint32_t len, uint8_t fill)
+{
+    v4_begin(&bob.c, ann.file);
+    v4_read(&bob.c, ANONYMOUS, offset, len);
+    ASK(bob, NFS4_OK);
+    return v4_has_read(&w->results, len, fill);
+}
+
+static struct fs_attr target_attr(void)
+{
+    struct fs_attr attr = {0};
+
+    v4_begin(&bob.c, ann.file);
+    V4_OP(&bob.c, NFS4_GETATTR, 2, 1 << FATTR4_SIZE,
+          1 << (FATTR4_MODE - 32) | 1 << (FATTR4_SPACE_USED - 32));
+    ASK(bob, NFS4_OK);
+    const size_t words = xdr_get_u32(v4_result(&w->results, NFS4_GETATTR));
+    xdr_get_fixed(&w->results, 4 * words + 4); /* the bitmap, and the length of the values */
+    attr.size = xdr_get_u64(&w->results);
+    attr.mode = xdr_get_u32(&w->results);
+    attr.used = xdr_get_u64(&w->results);
+    return attr;
+}
+
+static void begin_with_both(const uint8_t *saved, const uint8_t *current)
+{
+    v4_begin(&ann.c, saved);
+    V4_OP(&ann.c, NFS4_SAVEFH);
+    V4_OP(&ann.c, NFS4_PUTFH);
+    xdr_put_opaque(&ann.c.out, current, NFS_HANDLE_SIZE);
+}
+
+/* Sends Ann's COPY and COMMIT, perhaps once more, and sets `copied`. */
+static uint32_t send_copy(void)
+{
+    const uint32_t status = world_ask(w, &ann.c);
+
+    if (status != NFS4_OK)
+        return status;
+    assert_int_equal(xdr_get_u32(v4_result(&w->results, NFS4_COPY)), 0);
+    copied = xdr_get_u64(&w->results);
+    assert_int_equal(xdr_get_u32(&w->results), NFS4_FILE_SYNC);
+    const uint64_t verifier = xdr_get_u64(&w->results);
+    assert_true(xdr_get_bool(&w->results) && xdr_get_bool(&w->results));
+    assert_int_equal(xdr_get_u64(v4_result(&w->results, NFS4_COMMIT)), verifier);
+    return status;
+}
+
+static uint32_t copy_range(uint64_t from, uint64_t to, uint64_t len)
+{
+    begin_with_both(source, ann.file);
+    v4_copy(&ann.c, source_open, ann.open, from, to, len);
+    V4_OP(&ann.c, NFS4_COMMIT, 0, 0, 0);
+    return send_copy();
+}
+
+static void assert_copies(uint64_t from, uint64_t to, uint64_t len, uint64_t count)
+{
+    assert_int_equal(copy_range(from, to, len), NFS4_OK);
+    assert_int_equal(copied, count);
+}
+
+static void a_large_copy_is_done_in_several_requests(void **state)
+{
+    const uint32_t most = NFS4_COPY_PIECES_MAX * MIB, size = most + MIB + 100;
+
+    (void)state;
+    open_both(size, 0666, 0666);
+    bob_writes(source, MIB - 1000, 3000, 'a');
+    bob_writes(source, size - 100, 100, 'b');
+    assert_copies(0, 10, size, most);
+    assert_int_equal(target_attr().size, most + 10);
+    assert_copies(most, most + 10, 0, size - most);
+    assert_copies(size, 2 * GIB, 0, 0);
+    assert_copies(size - 5, 0, 3, 3);
+    assert_int_equal(target_attr().size, size + 10);
+    assert_true(target_has(0, 3, 'b') && target_has(3, 1000, 0));
+    assert_true(target_has(MIB - 990, 3000, 'a') && target_has(MIB + 2010, 1000, 0));
+    assert_true(target_has(size - 90, 100, 'b'));
+}
+
+static void a_copy_skips_holes_of_any_length(void **state)
+{
+    const uint32_t far = (uint32_t)(3 * GIB);
+
+    (void)state;
+    open_both(0, 0666, 0666);
+    bob_writes(source, 0, 4096, 'a');
+    bob_writes(source, far, 4096, 'b');
+    bob_resizes(source, FS_SIZE_MAX);
+    assert_copies(0, 0, 0, 4096);
+    assert_copies(4096, 4096, 0, far);
+    assert_copies(far + 4096, far + 4096, 0, FS_SIZE_MAX - far - 4096);
+    assert_int_equal(target_attr().size, FS_SIZE_MAX);
+    assert_int_equal(target_attr().used, 8192);
+    assert_true(target_has(0, 4096, 'a') && target_has(4096, 4096, 0));
+    assert_true(target_has(far, 4096, 'b'));
+}
+
+static void a_copied_hole_replaces_what_the_target_had(void **state)
+{
+    (void)state;
+    open_both(0, 0666, 0666);
+    bob_resizes(source, 4 * GIB);
+    bob_writes(ann.file, 0, 20000, 'x');
+    assert_copies(0, 100, 100, 100);
+    assert_true(target_has(0, 100, 'x') && target_has(100, 100, 0) && target_has(200, 19800, 'x'));
+    assert_copies(0, 1000, 40000, 40000);
+    assert_true(target_has(200, 800, 'x') && target_has(1000, 40000, 0));
+    assert_int_equal(target_attr().size, 41000);
+    assert_int_equal(target_attr().used, 4096);
+    bob_resizes(ann.file, 3 * GIB);
+    assert_copies(0, 0, 0, NFS4_COPY_PUNCH_MAX);
+    assert_true(target_has(0, 1000, 0));
+}
+
+static void ask_after_a_resize(struct nfs_backend *b, struct nfs_meta *m)
+{
+    const struct fs_request resize = {
+        .op = FS_SETATTR, .file = m->request.file, .set_mask = FS_SET_SIZE, .set = {.size = MIB}};
+    uint8_t bytes[FS_REQUEST_MAX];
+
+    if (m->request.op == FS_SETATTR)
+        nfs_memory_execute(w->memory,
+                           (struct slice){bytes, fs_request_encode(&resize, bytes, sizeof(bytes))});
+    nfs_memory_ask(b, m);
+}
+
+static void a_copied_hole_does_not_truncate_a_target_that_grows_meanwhile(void **state)
+{
+    (void)state;
+    open_both(0, 0666, 0666);
+    bob_resizes(source, 40000);
+    w->memory->backend.ask = ask_after_a_resize;
+    assert_copies(0, 0, 0, 40000);
+    assert_int_equal(target_attr().size, MIB);
+}
+
+/* What the owner recognizes a WRITE by (X3). */
+static struct writes_seen {
+    uint64_t count, failed_count;
+    struct {
+        uint64_t id, offset, len;
+    } writes[4];
+} seen;
+
+static void ask_and_note_writes(struct nfs_backend *b, struct nfs_meta *m)
+{
+    if (m->request.op == FS_WRITE_CHECK) {
+        check(seen.count < COUNT_OF(seen.writes));
+        seen.writes[seen.count].id = m->request.cookie;
+        seen.writes[seen.count].offset = m->request.offset;
+        seen.writes[seen.count++].len = m->request.len;
+    }
+    seen.failed_count += m->request.op == FS_NOT_WRITTEN;
+    nfs_memory_ask(b, m);
+}
+
+static void retry_copy_elsewhere(const struct writes_seen *first)
+{
+    memset(&seen, 0, sizeof(seen));
+    w->link = &w->links[1];
+    assert_int_equal(send_copy(), NFS4_OK);
+    w->link = &w->links[0];
+    assert_memory_equal(seen.writes, first->writes, sizeof(seen.writes));
+}
+
+static void a_retried_copy_makes_the_same_writes_whatever_became_of_its_source(void **state)
+{
+    (void)state;
+    open_both(2 * MIB, 0666, 0666);
+    bob_writes(source, 0, 100, 'a');
+    w->memory->backend.ask = ask_and_note_writes;
+    assert_copies(0, 0, 0, 2 * MIB);
+    const struct writes_seen first = seen;
+    assert_int_equal(first.count, 2);
+    assert_int_not_equal(first.writes[0].id, first.writes[1].id);
+
+    bob_writes(source, 2 * MIB, 100, 'b');
+    retry_copy_elsewhere(&first);
+    assert_int_equal(copied, 2 * MIB);
+    assert_int_equal(seen.failed_count, 0);
+
+    /* The buffer still holds the first piece, which must not land in the second. */
+    bob_resizes(source, MIB);
+    retry_copy_elsewhere(&first);
+    assert_int_equal(copied, MIB);
+    assert_int_equal(seen.failed_count, 1);
+    assert_true(target_has(0, 100, 'a') && target_has(MIB, 100, 0));
+}
+
+static void a_copy_ends_short_at_a_quota_and_then_fails(void **state)
+{
+    (void)state;
+    open_both(3 * MIB, 0666, 0666);
+    fs_set_policy(w->memory->fs, &(struct fs_policy){.bytes_max = 4 * MIB + MIB / 2});
+    assert_copies(0, 0, 0, MIB);
+    assert_int_equal(copy_range(MIB, MIB, 0), NFS_DQUOT);
+    assert_int_equal(target_attr().size, MIB);
+}
+
+static void a_copy_needs_the_rights_of_a_read_and_a_write(void **state)
+{
+    (void)state;
+    open_both(4096, 0644, 04777);
+    bob_resizes(source, 8192);
+    ann.c.uid = 1000;
+    w->memory->export.read_only = true;
+    for (uint64_t from = 0; from <= 8192; from += 4096) /* data, a hole, and nothing */
+        assert_int_equal(copy_range(from, 0, 0), NFS4ERR_ROFS);
+    w->memory->export.read_only = false;
+    assert_int_equal(target_attr().mode, 04777);
+    assert_copies(0, 0, 10, 10);
+    assert_int_equal(target_attr().mode, 0777);
+
+    ann.c.uid = 0;
+    assert_int_equal(world_open(w, &ann, "secret", 0600), NFS4_OK);
+    bob_writes(ann.file, 0, 10, 's');
+    ann.c.uid = 1000;
+    begin_with_both(ann.file, bob.file);
+    v4_copy(&ann.c, ANONYMOUS, ANONYMOUS, 0, 0, 0);
+    ASK(ann, NFS4ERR_ACCESS);
+    begin_with_both(source, ann.file);
+    v4_copy(&ann.c, ANONYMOUS, ANONYMOUS, 0, 0, 0);
+    ASK(ann, NFS4ERR_ACCESS);
+    assert_true(target_has(0, 10, 's'));
+}
+
+static void a_copy_needs_the_stateids_of_both_files(void **state)
+{
+    (void)state;
+    open_both(10, 0666, 0666);
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    const struct {
+        struct nfs4_stateid from, to;
+        enum nfs4_status status;
+    } cases[] = {{ann.open, ann.open, NFS4ERR_BAD_STATEID},
+                 {source_open, source_open, NFS4ERR_BAD_STATEID},
+                 {ann.lock, ann.open, NFS4ERR_BAD_STATEID},
+                 {source_open, ann.lock, NFS4_OK},
+                 {ANONYMOUS, ANONYMOUS, NFS4_OK}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin_with_both(source, ann.file);
+        v4_copy(&ann.c, cases[i].from, cases[i].to, 0, 0, 0);
+        ASK(ann, cases[i].status);
+    }
+}
+
+static void a_copy_needs_two_files_of_one_volume_and_a_range_that_fits(void **state)
+{
+    uint8_t folder[NFS_HANDLE_SIZE], foreign[NFS_HANDLE_SIZE];
+
+    (void)state;
+    open_both(10, 0666, 0666);
+    assert_int_equal(copy_range(11, 0, 0), NFS4ERR_INVAL);
+    assert_int_equal(copy_range(5, 0, 6), NFS4ERR_INVAL);
+    assert_int_equal(copy_range(5, 0, UINT64_MAX), NFS4ERR_INVAL);
+    assert_int_equal(copy_range(UINT64_MAX, 0, 2), NFS4ERR_INVAL);
+    assert_int_equal(copy_range(0, FS_SIZE_MAX - 9, 0), NFS4ERR_FBIG);
+    assert_int_equal(copy_range(0, UINT64_MAX, 2), NFS4ERR_FBIG);
+
+    nfs_handle_put(w->servers[0], NFS_MEMORY_VOLUME, FS_ROOT, folder);
+    nfs_handle_put(w->servers[0], NFS_MEMORY_VOLUME + 1, 2, foreign);
+    const struct {
+        const uint8_t *from, *to;
+        enum nfs4_status status;
+    } cases[] = {{source, source, NFS4ERR_INVAL},
+                 {folder, ann.file, NFS4ERR_WRONG_TYPE},
+                 {source, folder, NFS4ERR_WRONG_TYPE},
+                 {foreign, ann.file, NFS4ERR_XDEV}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin_with_both(cases[i].from, cases[i].to);
+        v4_copy(&ann.c, ANONYMOUS, ANONYMOUS, 0, 5, 5);
+        ASK(ann, cases[i].status);
+    }
+    v4_begin(&ann.c, ann.file);
+    v4_copy(&ann.c, ANONYMOUS, ANONYMOUS, 0, 0, 0);
+    ASK(ann, NFS4ERR_NOFILEHANDLE);
+    begin_with_both(source, ann.file);
+    v4_copy(&ann.c, ANONYMOUS, ANONYMOUS, 0, 0, 0);
+    ann.c.out.len -= 4;
+    V4_WORDS(&ann.c, 1, 1); /* one source server, by name */
+    v4_text(&ann.c, "elsewhere");
+    ASK(ann, NFS4ERR_NOTSUPP);
+    assert_int_equal(target_attr().size, 0);
+}
+
 /* ---- Directories ---- */
 
 /* One entry fits into each reply. `directory` NULL: the root. */
@@ -676,6 +1002,15 @@ int main(void)
         TEST(a_value_beyond_the_size_of_a_request_fails_in_setxattr),
         TEST(a_punched_range_reads_as_zeros_and_is_found_as_a_hole),
         TEST(space_is_changed_only_in_files_and_under_a_valid_stateid),
+        TEST(a_large_copy_is_done_in_several_requests),
+        TEST(a_copy_skips_holes_of_any_length),
+        TEST(a_copied_hole_replaces_what_the_target_had),
+        TEST(a_copied_hole_does_not_truncate_a_target_that_grows_meanwhile),
+        TEST(a_retried_copy_makes_the_same_writes_whatever_became_of_its_source),
+        TEST(a_copy_ends_short_at_a_quota_and_then_fails),
+        TEST(a_copy_needs_the_rights_of_a_read_and_a_write),
+        TEST(a_copy_needs_the_stateids_of_both_files),
+        TEST(a_copy_needs_two_files_of_one_volume_and_a_range_that_fits),
         TEST(the_root_tree_shows_only_what_the_client_may_mount),
     };
 

@@ -142,11 +142,9 @@ static void parse_read(struct parser *p)
 
 static void parse_write(struct parser *p)
 {
-    enum { FILE_SYNC = 2 };
-
     parse_stateid(p);
     p->op->offset = xdr_get_u64(p->in);
-    refuse_if(p, xdr_get_u32(p->in) > FILE_SYNC, NFS4ERR_BADXDR);
+    refuse_if(p, xdr_get_u32(p->in) > NFS4_FILE_SYNC, NFS4ERR_BADXDR);
     p->op->len = xdr_get_u32(p->in);
     refuse_if(p, p->op->len > NFS_DATA_MAX, NFS4ERR_REQ_TOO_BIG);
 }
@@ -186,7 +184,7 @@ static void parse_readdir(struct parser *p)
     refuse_if(p, op->offset != 0 && op->verifier != 0, NFS4ERR_NOT_SAME);
 }
 
-/* ---- Holes and extended attributes ---- */
+/* ---- Holes, copies and extended attributes ---- */
 
 static void parse_allocate(struct parser *p)
 {
@@ -203,6 +201,21 @@ static void parse_seek(struct parser *p)
     p->op->offset = xdr_get_u64(p->in);
     parse_flags(p);
     refuse_if(p, p->op->flags > NFS4_CONTENT_HOLE, NFS4ERR_INVAL);
+}
+
+/* Every copy is consecutive and synchronous, which a client that asks for less must accept too. */
+static void parse_copy(struct parser *p)
+{
+    struct nfs4_op *op = p->op;
+
+    op->from_stateid = nfs4_stateid_get(p->in);
+    parse_stateid(p);
+    op->from_offset = xdr_get_u64(p->in);
+    op->offset = xdr_get_u64(p->in);
+    op->len = xdr_get_u64(p->in);
+    xdr_get_bool(p->in);
+    xdr_get_bool(p->in);
+    refuse_if(p, xdr_get_u32(p->in) != 0, NFS4ERR_NOTSUPP); /* the source is on other servers */
 }
 
 static void parse_key(struct parser *p)
@@ -475,6 +488,7 @@ static void (*const parsers[NFS4_OPCODES])(struct parser *p) = {
     [NFS4_DESTROY_CLIENTID] = parse_client,
     [NFS4_RECLAIM_COMPLETE] = parse_flags,
     [NFS4_ALLOCATE] = parse_allocate,
+    [NFS4_COPY] = parse_copy,
     [NFS4_DEALLOCATE] = parse_allocate,
     [NFS4_SEEK] = parse_seek,
     [NFS4_GETXATTR] = parse_key,

@@ -71,6 +71,7 @@ static const struct operation {
     [NFS4_DESTROY_CLIENTID] = {nfs4_destroy_clientid, SESSIONLESS},
     [NFS4_RECLAIM_COMPLETE] = {nfs4_reclaim_complete, 0},
     [NFS4_ALLOCATE] = {nfs4_allocate, ON_FILE | CHANGES},
+    [NFS4_COPY] = {nfs4_copy, ON_FILE | ON_SAVED | WRITES},
     [NFS4_DEALLOCATE] = {nfs4_deallocate, ON_FILE | WRITES},
     [NFS4_SEEK] = {nfs4_seek, ON_FILE},
     [NFS4_GETXATTR] = {nfs4_getxattr, ON_FILE},
@@ -79,7 +80,7 @@ static const struct operation {
     [NFS4_REMOVEXATTR] = {nfs4_removexattr, ON_FILE | CHANGES},
 };
 
-static uint32_t buffer_size(const struct nfs_call *call)
+uint32_t nfs4_buffer_size(const struct nfs_call *call)
 {
     return call->size == GW_BUFFER_LARGE ? NFS_DATA_MAX : NFS_CALL_MAX;
 }
@@ -131,7 +132,7 @@ uint64_t nfs4_operation_id(const struct nfs4_compound *c)
 {
     const uint64_t session = RULE(identity_by_session) ? c->session : c->call->conn->client_id;
 
-    return session ^ mix64((uint64_t)c->sequence << 32 | c->slot << 16 | c->index);
+    return session ^ mix64((uint64_t)c->sequence << 32 | c->slot << 16 | c->part << 8 | c->index);
 }
 
 struct fs_request *nfs4_request(struct nfs4_compound *c, enum nfs_procedure procedure)
@@ -146,6 +147,8 @@ static bool request_is_recorded(const struct nfs4_compound *c)
 {
     const enum nfs_procedure procedure = (enum nfs_procedure)c->call->rpc.procedure;
 
+    if (c->op.code == NFS4_COPY)
+        return c->copy.is_recorded;
     if (c->call->args.request.op == FS_OPEN) /* a new owner has to hear of it again */
         return false;
     if (procedure == NFS_LOOKUP || procedure == NFS_GETATTR || procedure == NFS_ACCESS)
@@ -162,8 +165,8 @@ enum nfs4_status nfs4_execute(struct nfs4_compound *c, nfs4_step_fn *on_success,
         return nfs_changes((enum nfs_procedure)call->rpc.procedure) ? NFS4ERR_ROFS : NFS4ERR_ISDIR;
     if (request_is_recorded(c)) {
         /* A slot's replies stay together in the owner's index. */
-        call->caller =
-            c->session ^ ((uint64_t)c->slot << 16 | c->index << 8 | call->args.request.op);
+        call->caller = c->session ^ ((uint64_t)c->part << 24 | c->slot << 16 | c->index << 8 |
+                                     call->args.request.op);
         call->identity = (uint64_t)c->sequence << 32 | c->checksum | 1;
     }
     c->on_success = on_success;
@@ -223,12 +226,12 @@ uint32_t nfs4_tail_max(const struct nfs4_compound *c)
     const size_t used = reply_len(c) + 8; /* the words before the tail */
     const uint32_t left = c->reply_max > used ? (uint32_t)(c->reply_max - used) & ~3U : 0;
 
-    return MIN(left, buffer_size(c->call));
+    return MIN(left, nfs4_buffer_size(c->call));
 }
 
 void nfs4_put_tail(struct nfs4_compound *c, struct slice data)
 {
-    check(c->tail_len == 0 && data.len <= buffer_size(c->call));
+    check(c->tail_len == 0 && data.len <= nfs4_buffer_size(c->call));
 
     c->tail_at = c->out->len;
     c->tail_len = xdr_padded(data.len);
@@ -283,11 +286,18 @@ static enum nfs4_status op_check_place(const struct nfs4_compound *c)
     return NFS4_OK;
 }
 
+/* RFC 8881, 16.2.3.1.2 */
+static void stateid_resolve(struct nfs4_stateid *stateid, const struct nfs4_file *f)
+{
+    if (stateid->seqid == 1 && stateid->volume == 0 && stateid->id == 0)
+        *stateid = f->stateid;
+}
+
 static enum nfs4_status op_begin(struct nfs4_compound *c)
 {
     const enum nfs4_status parsed = op_parse(c, &c->in, &c->op);
-    struct nfs4_stateid *stateid = &c->op.stateid;
 
+    c->part = 0;
     c->result_at = c->out->len;
     xdr_put_u32(c->out, c->op.code);
     xdr_put_u32(c->out, NFS4_OK);
@@ -296,8 +306,8 @@ static enum nfs4_status op_begin(struct nfs4_compound *c)
     const enum nfs4_status placed = op_check_place(c);
     if (placed != NFS4_OK || parsed != NFS4_OK)
         return placed != NFS4_OK ? placed : parsed;
-    if (stateid->seqid == 1 && stateid->volume == 0 && stateid->id == 0)
-        *stateid = c->current.stateid; /* RFC 8881, 16.2.3.1.2 */
+    stateid_resolve(&c->op.stateid, &c->current);
+    stateid_resolve(&c->op.from_stateid, &c->saved);
     return operations[c->op.code].run(c);
 }
 
@@ -357,8 +367,10 @@ void nfs4_compound_resume(struct nfs_call *call, const struct nfs_result *result
 
 void nfs4_head_parse(struct xdr_in args, struct nfs4_head *out)
 {
-    static const enum nfs_procedure procedures[NFS4_OPCODES] = {
-        [NFS4_READ] = NFS_READ, [NFS4_WRITE] = NFS_WRITE, [NFS4_READDIR] = NFS_READDIR};
+    static const enum nfs_procedure procedures[NFS4_OPCODES] = {[NFS4_READ] = NFS_READ,
+                                                                [NFS4_WRITE] = NFS_WRITE,
+                                                                [NFS4_READDIR] = NFS_READDIR,
+                                                                [NFS4_COPY] = NFS_READ};
     const uint8_t *start = args.at;
     struct nfs4_op op;
 
@@ -375,6 +387,8 @@ void nfs4_head_parse(struct xdr_in args, struct nfs4_head *out)
         out->procedure = procedures[op.code];
         out->offset = op.offset;
         out->len = (uint32_t)op.len;
+        if (op.code == NFS4_COPY && (op.len == 0 || op.len > NFS_DATA_MAX)) /* 0: to the end */
+            out->len = NFS_DATA_MAX;
         out->data_at = op.code == NFS4_WRITE ? (uint32_t)(args.at - start) : 0;
         return;
     }
@@ -395,7 +409,7 @@ void nfs4_compound_start(struct nfs_call *call, const struct nfs4_head *head)
     c->request_len = (uint32_t)(in->at - call->conn->head) + head->data_at;
     c->data_at = head->data_at;
     c->data_len = head->data_at != 0 ? (uint32_t)xdr_padded(head->len) : 0;
-    c->has_data = c->data_len <= buffer_size(call);
+    c->has_data = c->data_len <= nfs4_buffer_size(call);
     memcpy(c->args, in->at, c->data_at);
     c->client_name_len = MIN(call->rpc.host.len, sizeof(c->client_name));
     memcpy(c->client_name, call->rpc.host.base, c->client_name_len);

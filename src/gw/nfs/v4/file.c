@@ -177,10 +177,8 @@ enum nfs4_status nfs4_read(struct nfs4_compound *c)
 
 static enum nfs4_status write_put(struct nfs4_compound *c)
 {
-    enum { FILE_SYNC = 2 };
-
     xdr_put_u32(c->out, c->result.count);
-    xdr_put_u32(c->out, FILE_SYNC);
+    xdr_put_u32(c->out, NFS4_FILE_SYNC);
     xdr_put_u64(c->out, c->result.verifier);
     return NFS4_OK;
 }

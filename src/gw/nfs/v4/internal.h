@@ -22,6 +22,10 @@ enum {
     NFS4_ROOT_TREE = 0,         /* in place of a volume: the directories that lead to the volumes */
     NFS4_DOTS_COOKIE = 2,       /* entries have higher ones */
 
+    /* Of one COPY, so that it soon frees its buffer, and its WRITEs stay within NFS_WRITE_MS. */
+    NFS4_COPY_PIECES_MAX = 8,      /* buffers of data */
+    NFS4_COPY_PUNCH_MAX = 1 << 30, /* bytes that it zeroes in the target */
+
     /* Beyond these, the least recently used are forgotten (X1). */
     NFS4_CLIENTS_MAX = 8192,
     NFS4_SESSIONS_MAX = 8192,
@@ -161,6 +165,17 @@ static inline bool nfs4_is_in_snapshot(const struct nfs4_file *f)
     return f->volume != NFS4_ROOT_TREE && f->file > VOLUME_FILES_MAX;
 }
 
+/* A COPY under way. Lengths count from the operation's offsets. */
+struct nfs4_copy {
+    uint64_t len; /* what it takes on: a hole, and then data */
+    uint64_t hole_len;
+    uint64_t punch_len; /* the part of the hole that must be zeroed in the target */
+    uint64_t at;        /* where the next piece of data begins */
+    uint64_t verifier;
+    enum nfs4_status read_status; /* of that piece */
+    bool is_recorded;             /* its current request */
+};
+
 /* An operation, or a later step of it. It appends its result to `out`, and returns its status. */
 typedef enum nfs4_status nfs4_step_fn(struct nfs4_compound *c);
 
@@ -191,6 +206,8 @@ struct nfs4_compound {
 
     /* The operation under way. */
     struct nfs4_op op;
+    uint32_t part; /* tells the requests of a COPY apart; otherwise 0 */
+    struct nfs4_copy copy;
     nfs4_step_fn *on_success, *on_failure;
     enum nfs4_status status; /* of what it has asked for */
     struct nfs_result result;
@@ -218,7 +235,8 @@ nfs4_disconnect(struct nfs4_compound *c); /* the client must send the request ag
 void nfs4_set_current(struct nfs4_compound *c, uint64_t volume, uint64_t file);
 nfs4_step_fn nfs4_enter_result; /* the file that was found or made becomes the current one */
 
-/* Frees call.buf for a READ, WRITE or READDIR. False: what is in it does not fit into the reply. */
+uint32_t nfs4_buffer_size(const struct nfs_call *call); /* for data */
+/* Frees call.buf for other data. False: what is in it does not fit into the reply. */
 bool nfs4_claim_buffer(struct nfs4_compound *c);
 uint32_t nfs4_tail_max(const struct nfs4_compound *c);
 void nfs4_put_tail(struct nfs4_compound *c, struct slice data);
@@ -248,6 +266,9 @@ nfs4_step_fn nfs4_access, nfs4_getattr, nfs4_verify, nfs4_setattr, nfs4_readlink
     nfs4_write, nfs4_commit, nfs4_seek, nfs4_allocate, nfs4_deallocate;
 enum nfs4_status nfs4_with_access(struct nfs4_compound *c, nfs4_step_fn *then);
 enum nfs4_status nfs4_require_regular(enum fs_type type);
+
+/* copy.c */
+nfs4_step_fn nfs4_copy;
 
 /* xattr.c */
 nfs4_step_fn nfs4_getxattr, nfs4_setxattr, nfs4_listxattrs, nfs4_removexattr;

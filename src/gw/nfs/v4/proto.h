@@ -85,7 +85,8 @@ enum nfs4_status {
 };
 
 /* The numbers in between are of version 4.0, delegations, pNFS, named attributes and Kerberos;
- * and in version 4.2 of copying, cloning, hints, READ_PLUS and WRITE_SAME. */
+ * and in version 4.2 of copies between servers or in the background, cloning, hints, READ_PLUS
+ * and WRITE_SAME. */
 enum nfs4_opcode {
     NFS4_ACCESS = 3,
     NFS4_CLOSE = 4,
@@ -128,6 +129,7 @@ enum nfs4_opcode {
     NFS4_DESTROY_CLIENTID = 57,
     NFS4_RECLAIM_COMPLETE = 58,
     NFS4_ALLOCATE = 59, /* version 4.2 begins here */
+    NFS4_COPY = 60,
     NFS4_DEALLOCATE = 62,
     NFS4_SEEK = 69,
     NFS4_GETXATTR = 72,
@@ -190,6 +192,7 @@ enum nfs4_attribute {
 
 enum { NFS4_SHARE_READ = 1, NFS4_SHARE_WRITE = 2, NFS4_SHARE_BOTH = 3 };
 enum { NFS4_READ_LOCK = 1, NFS4_WRITE_LOCK, NFS4_READ_LOCK_WAIT, NFS4_WRITE_LOCK_WAIT };
+enum { NFS4_FILE_SYNC = 2 };
 enum { NFS4_CONTENT_DATA, NFS4_CONTENT_HOLE };
 enum { NFS4_XATTR_EITHER, NFS4_XATTR_CREATE, NFS4_XATTR_REPLACE };
 
@@ -225,6 +228,8 @@ struct nfs4_op {
     uint32_t flags; /* also access bits, a channel's direction, what to seek, and other options */
     uint32_t type, major, minor;
     uint32_t sequence, slot;
+    struct nfs4_stateid from_stateid; /* COPY: `stateid` and `offset` are the target's */
+    uint64_t from_offset;
     struct nfs4_channel fore, back;
     enum fs_create_how how;
     bool creates, is_by_handle;      /* OPEN */

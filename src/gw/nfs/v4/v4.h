@@ -24,7 +24,7 @@ void nfs4_free(struct nfs4 *v4);
 
 /* What the first kilobyte of a COMPOUND says about the buffer that it needs. */
 struct nfs4_head {
-    enum nfs_procedure procedure; /* its first READ, WRITE or READDIR; NFS_NULL: none is in sight */
+    enum nfs_procedure procedure; /* of its first READ, WRITE, COPY or READDIR, or NFS_NULL */
     struct slice handle;          /* of the last PUTFH before that, unless of the root tree */
     uint64_t offset;
     uint32_t len;
