@@ -12,7 +12,7 @@ import nfs4_client
 import nfs_load
 import storm_nfs as v3
 import storm_socket
-from nfs4_client import ALLOCATE, DEALLOCATE, GETXATTR, LISTXATTRS, REMOVEXATTR, SEEK, SETXATTR
+from nfs4_client import ALLOCATE, COPY, DEALLOCATE, GETXATTR, LISTXATTRS, REMOVEXATTR, SEEK, SETXATTR
 from storm_nfs import CALL_MAX, DATA_MAX, SIZE_MAX, Reply, opaque, u32, u64
 from storm_socket import Line, Server, Wrong, around
 
@@ -56,7 +56,7 @@ RESULTS = {ACCESS: (8,), CLOSE: (16,), COMMIT: (8,), CREATE: (20, words), GETATT
            READ: (4, text), READDIR: (8, entries), READLINK: (text,), REMOVE: (20,), RENAME: (40,), SECINFO: (words,),
            SETATTR: (words,), WRITE: (16,), BIND: (24,), EXCHANGE_ID: (28, text, text, 4), CREATE_SESSION: (80,),
            SECINFO_NO_NAME: (words,), SEQUENCE: (36,), TEST_STATEID: (words,),
-           SEEK: (12,), GETXATTR: (text,), SETXATTR: (20,), LISTXATTRS: (8, names, 4), REMOVEXATTR: (20,)}
+           COPY: (32,), SEEK: (12,), GETXATTR: (text,), SETXATTR: (20,), LISTXATTRS: (8, names, 4), REMOVEXATTR: (20,)}
 
 
 def read_parts(reply, parts):
@@ -133,6 +133,7 @@ def some_operation(dice, opcode=None):
         WRITE: stateid + offset + u32(0), FREE_STATEID: stateid, SECINFO_NO_NAME: u32(dice.randrange(3)),
         TEST_STATEID: u32(2, 0, 7, 0, 1) + stateid, EXCHANGE_ID: owner + u32(0, 0, 0), DESTROY_SESSION: dice.randbytes(16),
         ALLOCATE: stateid + span, DEALLOCATE: stateid + span, SEEK: stateid + offset + u32(dice.randrange(3)),
+        COPY: stateid * 2 + u64(dice.choice((0, 0, size))) + offset + u64(dice.choice((0, 0, size, ALL_ONES))) + u32(1, 0, 0),
         GETXATTR: name, SETXATTR: u32(dice.randrange(4)) + name + opaque(bytes(min(size, 100000))), REMOVEXATTR: name,
         LISTXATTRS: u64(dice.choice((0, 0, 3, ALL_ONES))) + u32(size)}
     opcode = opcode or dice.choice((*arguments, *(READ, WRITE, LOCK, GETATTR) * 4))
@@ -146,6 +147,8 @@ def some_request(dice, session, slot):
     operations = [session.sequence(slot), u32(PUTROOTFH), u32(LOOKUP) + opaque(b"files"), u32(SAVEFH)]
     if dice.random() < 0.6:
         operations.append(some_operation(dice, OPEN))
+        if dice.random() < 0.2:  # a second file, and a copy to it
+            operations += [u32(SAVEFH), *operations[1:3], some_operation(dice, OPEN), some_operation(dice, COPY)]
     operations += [some_operation(dice) for _ in range(dice.choice((1, 1, 2, 4)))]
     if dice.random() < 0.05 and len(operations[-1]) < CALL_MAX:
         operations += operations[-1:] * (dice.choice(around(64)) - len(operations))

@@ -203,6 +203,29 @@ copies_keep_attributes_and_holes() {
     done
 }
 
+# The bytes of all requests and replies of /a.
+traffic() {
+    awk '$1 == "device" { is_ours = $5 == "/a" }
+        is_ours && $1 ~ /^[A-Z_]+:$/ { n += $5 + $6 } END { printf "%.0f\n", n }' /proc/self/mountstats
+}
+
+copy_and_compare() { cp "$1" /a/duplicate && cmp /tmp/original /b/duplicate; }
+
+# The original is written through /b, so /a has none of it in its cache. The last copy is between two servers, as Linux sees it.
+cp_moves_no_data() {
+    local before original
+    head -c 10000000 /dev/urandom >/tmp/original && cp /tmp/original /b/original || return
+    host cli snapshot create volume:home@original >/dev/null
+    for original in /a/original /a/.snapshot/original/original; do
+        before=$(traffic)
+        copy_and_compare $original || return
+        echo "$(($(traffic) - before)) bytes for $original"
+        [ $(($(traffic) - before)) -lt 100000 ] || return
+    done
+    through_failovers copy_and_compare /a/original && before=$(traffic) && copy_and_compare /b/original &&
+        [ $(($(traffic) - before)) -gt 10000000 ] && rm /a/original /a/duplicate /tmp/original
+}
+
 disk_images() {
     qemu-img create -q -o preallocation=falloc /a/full.raw 64M && [ "$(kib_of /b/full.raw)" = 65536 ] &&
         qemu-img create -q /a/disk.raw 8G && dd if=/bin/bash of=/a/disk.raw bs=1M seek=5000 conv=notrunc status=none &&
@@ -239,6 +262,7 @@ if [ "$version" = 4.2 ]; then
     step "4.2: random I/O with holes, through two nodes" /x/random_io --holes "$RANDOM" 300 /a/holes /b/holes
     step "4.2: the same past the cache, with failovers" through_failovers direct_io_with_holes
     step "4.2: rsync -aXS and cp -a" copies_keep_attributes_and_holes
+    step "4.2: cp moves no data through the client" cp_moves_no_data
     step "4.2: qemu-img" disk_images
 fi
 if [ -x /x/fsx ]; then

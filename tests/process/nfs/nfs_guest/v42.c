@@ -1,6 +1,5 @@
 /*
- * What NFSv4.2 adds, as Linux programs see it: extended attributes, holes, and the fallbacks for
- * what the server lacks.
+ * What NFSv4.2 adds, as Linux programs see it: extended attributes, holes and copies.
  *
  *   v42 FOLDER SAME_FOLDER_THROUGH_ANOTHER_MOUNT
  */
@@ -100,13 +99,30 @@ static void small_files(void)
     MUST(close(second) == 0);
 }
 
-static void copying_falls_back(void)
+static void copying_without_cloning(void)
 {
     put("file", O_TRUNC, "data");
     const int from = open("file", O_RDONLY), to = open("copy", O_WRONLY | O_CREAT, 0644);
     REFUSED(EOPNOTSUPP, ioctl(to, FICLONE, from));
     MUST(copy_file_range(from, NULL, to, NULL, 4, 0) == 4);
     MUST(close(from) == 0 && close(to) == 0 && has("copy", "data"));
+}
+
+/* Without COPY, the client would write all the zeros. */
+static void copying_keeps_holes(void)
+{
+    const off_t size = (off_t)1 << 40;
+    int calls = 0;
+
+    put("sparse", O_EXCL, "data");
+    const int from = open("sparse", O_RDWR), to = open("sparse-copy", O_RDWR | O_CREAT, 0644);
+    MUST(pwrite(from, "more", 4, size / 2) == 4 && fsync(from) == 0 && ftruncate(from, size) == 0);
+    while (calls < 10 && copy_file_range(from, NULL, to, NULL, (size_t)size, 0) > 0)
+        calls++;
+    MUST(stat_of("sparse-copy").st_size == size && kib_of("sparse-copy") == 8);
+    MUST(pread(to, bytes, 5, 0) == 5 && memcmp(bytes, "data", 5) == 0);
+    MUST(pread(to, bytes, 6, size / 2 - 1) == 6 && memcmp(bytes, "\0more", 6) == 0);
+    MUST(close(from) == 0 && close(to) == 0);
 }
 
 int main(int argc, char **argv)
@@ -119,6 +135,7 @@ int main(int argc, char **argv)
     RUN(limits_of_attributes);
     RUN(holes);
     RUN(small_files);
-    RUN(copying_falls_back);
+    RUN(copying_without_cloning);
+    RUN(copying_keeps_holes);
     return faults != 0;
 }
