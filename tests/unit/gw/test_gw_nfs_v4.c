@@ -700,9 +700,9 @@ static void a_large_copy_is_done_in_several_requests(void **state)
     assert_true(target_has(size - 90, 100, 'b'));
 }
 
-static void a_copy_skips_holes_of_any_length(void **state)
+static void a_copy_skips_holes_and_its_count_fits_into_an_int(void **state)
 {
-    const uint32_t far = (uint32_t)(3 * GIB);
+    const uint32_t far = (uint32_t)(GIB + GIB / 2);
 
     (void)state;
     open_both(0, 0666, 0666);
@@ -710,9 +710,10 @@ static void a_copy_skips_holes_of_any_length(void **state)
     bob_writes(source, far, 4096, 'b');
     bob_resizes(source, FS_SIZE_MAX);
     assert_copies(0, 0, 0, 4096);
-    assert_copies(4096, 4096, 0, far);
-    assert_copies(far + 4096, far + 4096, 0, FS_SIZE_MAX - far - 4096);
-    assert_int_equal(target_attr().size, FS_SIZE_MAX);
+    assert_copies(4096, 4096, 0, GIB);
+    assert_copies(GIB + 4096, GIB + 4096, 0, far - GIB);
+    assert_copies(far + 4096, far + 4096, 4 * GIB, GIB);
+    assert_int_equal(target_attr().size, far + 4096 + GIB);
     assert_int_equal(target_attr().used, 8192);
     assert_true(target_has(0, 4096, 'a') && target_has(4096, 4096, 0));
     assert_true(target_has(far, 4096, 'b'));
@@ -731,7 +732,7 @@ static void a_copied_hole_replaces_what_the_target_had(void **state)
     assert_int_equal(target_attr().size, 41000);
     assert_int_equal(target_attr().used, 4096);
     bob_resizes(ann.file, 3 * GIB);
-    assert_copies(0, 0, 0, NFS4_COPY_PUNCH_MAX);
+    assert_copies(0, 0, 0, GIB);
     assert_true(target_has(0, 1000, 0));
 }
 
@@ -1003,7 +1004,7 @@ int main(void)
         TEST(a_punched_range_reads_as_zeros_and_is_found_as_a_hole),
         TEST(space_is_changed_only_in_files_and_under_a_valid_stateid),
         TEST(a_large_copy_is_done_in_several_requests),
-        TEST(a_copy_skips_holes_of_any_length),
+        TEST(a_copy_skips_holes_and_its_count_fits_into_an_int),
         TEST(a_copied_hole_replaces_what_the_target_had),
         TEST(a_copied_hole_does_not_truncate_a_target_that_grows_meanwhile),
         TEST(a_retried_copy_makes_the_same_writes_whatever_became_of_its_source),

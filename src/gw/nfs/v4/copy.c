@@ -144,8 +144,6 @@ static enum nfs4_status copy_on_target(struct nfs4_compound *c)
     const struct fs_attr target = c->result.reply->attr;
     const uint64_t old_len = target.size - MIN(target.size, c->op.offset);
 
-    if (MIN(copy->hole_len, old_len) > NFS4_COPY_PUNCH_MAX)
-        copy->len = copy->hole_len = NFS4_COPY_PUNCH_MAX;
     copy->punch_len = old_len > 0 ? MIN(copy->hole_len, old_len + WIRE_BLOCK) : 0;
     if (copy->hole_len < copy->len || copy->len <= old_len)
         return copy_punch(c);
@@ -200,7 +198,7 @@ static enum nfs4_status copy_on_data_found(struct nfs4_compound *c)
         return copy_fail(c);
     if (from > size || c->op.len > size - from)
         return NFS4ERR_INVAL;
-    copy->len = c->op.len != 0 ? c->op.len : size - from;
+    copy->len = MIN(c->op.len != 0 ? c->op.len : size - from, NFS4_COPY_LEN_MAX);
     if (c->op.offset > FS_SIZE_MAX - copy->len)
         return NFS4ERR_FBIG;
     if (copy->len == 0) /* an empty WRITE checks the target */

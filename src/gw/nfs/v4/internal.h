@@ -23,8 +23,9 @@ enum {
     NFS4_DOTS_COOKIE = 2,       /* entries have higher ones */
 
     /* Of one COPY, so that it soon frees its buffer, and its WRITEs stay within NFS_WRITE_MS. */
-    NFS4_COPY_PIECES_MAX = 8,      /* buffers of data */
-    NFS4_COPY_PUNCH_MAX = 1 << 30, /* bytes that it zeroes in the target */
+    NFS4_COPY_PIECES_MAX = 8, /* buffers of data */
+    /* With its hole. The count must also fit into an int, or glibc 2.41 and 2.42 truncate it. */
+    NFS4_COPY_LEN_MAX = 1 << 30,
 
     /* Beyond these, the least recently used are forgotten (X1). */
     NFS4_CLIENTS_MAX = 8192,

@@ -111,13 +111,13 @@ static void copying_without_cloning(void)
 /* Without COPY, the client would write all the zeros. */
 static void copying_keeps_holes(void)
 {
-    const off_t size = (off_t)1 << 40;
+    const off_t size = (off_t)16 << 30;
     int calls = 0;
 
     put("sparse", O_EXCL, "data");
     const int from = open("sparse", O_RDWR), to = open("sparse-copy", O_RDWR | O_CREAT, 0644);
     MUST(pwrite(from, "more", 4, size / 2) == 4 && fsync(from) == 0 && ftruncate(from, size) == 0);
-    while (calls < 10 && copy_file_range(from, NULL, to, NULL, (size_t)size, 0) > 0)
+    while (calls < 20 && copy_file_range(from, NULL, to, NULL, (size_t)size, 0) > 0)
         calls++;
     MUST(stat_of("sparse-copy").st_size == size && kib_of("sparse-copy") == 8);
     MUST(pread(to, bytes, 5, 0) == 5 && memcmp(bytes, "data", 5) == 0);
