@@ -103,6 +103,18 @@ void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffe
     return NULL;
 }
 
+bool nfs_call_is_in_demand(const struct nfs_call *call)
+{
+    return call->conn->blocked != NULL || gw_share_is_in_demand(&call->account->share, call->size);
+}
+
+void *nfs_call_spare_buffer(const struct nfs_call *call)
+{
+    if (nfs_call_is_in_demand(call) || !account_has_depth(call->conn, call->account))
+        return NULL;
+    return gw_buffer_get(&call->account->share, call->size);
+}
+
 /* Looked up at most once between two calls of nfs_accounts_review(). */
 static bool conn_has_several_exports(struct nfs_conn *c)
 {
@@ -151,8 +163,7 @@ void nfs_call_turn_away(struct nfs_call *call)
         return;
     }
     call->refused_by->has_dropped[call->refused_size] = true;
-    nfs_call_await(call, NFS_CALL_DROPPED);
-    nfs_call_finished(call);
+    nfs_call_drop(call);
 }
 
 bool nfs_accounts_have_dropped(const struct nfs_conn *c)

@@ -172,6 +172,12 @@ void nfs_call_finished(struct nfs_call *call)
     loop_wake(c->server->loop, &c->task);
 }
 
+void nfs_call_drop(struct nfs_call *call)
+{
+    nfs_call_await(call, NFS_CALL_DROPPED);
+    nfs_call_finished(call);
+}
+
 static void call_on_meta(struct nfs_meta *m)
 {
     nfs_call_finished(container_of(m, struct nfs_call, meta));
@@ -598,16 +604,12 @@ static enum gw_buffer_size call_size(const struct onc_call *rpc, const struct nf
                                                                  : GW_BUFFER_SMALL;
 }
 
-/* Returns NULL if it has to wait; the connection is woken when that may be over. */
-static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
-                                 struct nfs_account *account, const struct onc_call *rpc,
-                                 const struct nfs_args *args)
+static struct nfs_call *call_create(struct nfs_conn *c, enum gw_buffer_size size,
+                                    struct nfs_account *account, void *buf,
+                                    const struct onc_call *rpc, const struct nfs_args *args)
 {
-    void *buf = nfs_account_admit(c, account, size);
-
-    if (buf == NULL)
-        return NULL;
     struct nfs_call *call = pool_get(&c->server->calls_pool);
+
     check(call != NULL); /* there are as many as buffers */
     memset(call, 0, offsetof(struct nfs_call, reply_bytes));
     call->conn = c;
@@ -630,6 +632,31 @@ static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
     c->calls_count++;
     c->server->status.calls_in_flight++;
     return call;
+}
+
+/* Returns NULL if it has to wait; the connection is woken when that may be over. */
+static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
+                                 struct nfs_account *account, const struct onc_call *rpc,
+                                 const struct nfs_args *args)
+{
+    void *buf = nfs_account_admit(c, account, size);
+
+    return buf != NULL ? call_create(c, size, account, buf, rpc, args) : NULL;
+}
+
+/* It is as old as the request, since that decides whether its WRITEs may be late (F4). */
+struct nfs_call *nfs_call_add_helper(const struct nfs_call *call)
+{
+    void *buf = nfs_call_spare_buffer(call);
+
+    if (buf == NULL)
+        return NULL;
+    struct nfs_call *helper =
+        call_create(call->conn, call->size, call->account, buf, &call->rpc, &call->args);
+    helper->started_ns = call->started_ns;
+    helper->came_ns = call->came_ns;
+    helper->quiet = call->quiet;
+    return helper;
 }
 
 /* As call_new(). Turning a call away takes a small buffer, which is charged to no volume. */

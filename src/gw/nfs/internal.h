@@ -305,6 +305,8 @@ void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffe
 bool nfs_account_must_give_way(struct nfs_conn *c, const struct nfs_account *a,
                                enum gw_buffer_size size, const struct onc_call *rpc);
 void nfs_call_turn_away(struct nfs_call *call);
+bool nfs_call_is_in_demand(const struct nfs_call *call);  /* others may be waiting for its buffer */
+void *nfs_call_spare_buffer(const struct nfs_call *call); /* another like it, or NULL */
 bool nfs_accounts_have_dropped(
     const struct nfs_conn *c); /* calls for which its client still waits */
 void nfs_accounts_stop_waiting(struct nfs_conn *c);
@@ -318,7 +320,10 @@ void nfs_accounts_free(struct nfs_conn *c);  /* its loop is dead */
 /* `head`: the first bytes of a record, all there are or as many as fit. NULL: no memory now, or
  * c->must_end. */
 struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head);
-void nfs_call_run(struct nfs_call *call); /* all of its record is here, or `need` bytes of it */
+/* Another call for the same request, which must end by nfs_call_drop(). NULL: no buffer is spare. */
+struct nfs_call *nfs_call_add_helper(const struct nfs_call *call);
+void nfs_call_drop(struct nfs_call *call); /* it is freed soon, without a reply */
+void nfs_call_run(struct nfs_call *call);  /* all of its record is here, or `need` bytes of it */
 void nfs_call_reuse(struct nfs_call *call, enum nfs_procedure procedure); /* for one more of them */
 void nfs_call_execute(struct nfs_call *call); /* its procedure, with call.args */
 void nfs_call_take_result(struct nfs_call *call);

@@ -590,17 +590,21 @@ static uint8_t source[NFS_HANDLE_SIZE];
 static struct nfs4_stateid source_open;
 static uint64_t copied;
 
+static void ann_allocates(uint32_t len)
+{
+    v4_begin(&ann.c, ann.file);
+    v4_on_range(&ann.c, NFS4_ALLOCATE, ann.open, 0, len);
+    ASK(ann, NFS4_OK);
+}
+
 /* The source has `len` bytes of zeros, which count as data. */
 static void open_both(uint32_t len, uint32_t source_mode, uint32_t target_mode)
 {
     assert_int_equal(world_open(w, &ann, "source", source_mode), NFS4_OK);
     memcpy(source, ann.file, sizeof(source));
     source_open = ann.open;
-    if (len > 0) {
-        v4_begin(&ann.c, source);
-        v4_on_range(&ann.c, NFS4_ALLOCATE, source_open, 0, len);
-        ASK(ann, NFS4_OK);
-    }
+    if (len > 0)
+        ann_allocates(len);
     assert_int_equal(world_open(w, &ann, "target", target_mode), NFS4_OK);
 }
 
@@ -667,11 +671,16 @@ static uint32_t send_copy(void)
     return status;
 }
 
-static uint32_t copy_range(uint64_t from, uint64_t to, uint64_t len)
+static void prepare_copy(uint64_t from, uint64_t to, uint64_t len)
 {
     begin_with_both(source, ann.file);
     v4_copy(&ann.c, source_open, ann.open, from, to, len);
     V4_OP(&ann.c, NFS4_COMMIT, 0, 0, 0);
+}
+
+static uint32_t copy_range(uint64_t from, uint64_t to, uint64_t len)
+{
+    prepare_copy(from, to, len);
     return send_copy();
 }
 
@@ -778,9 +787,15 @@ static void ask_and_note_writes(struct nfs_backend *b, struct nfs_meta *m)
     nfs_memory_ask(b, m);
 }
 
-static void retry_copy_elsewhere(const struct writes_seen *first)
+static void note_writes(void)
 {
     memset(&seen, 0, sizeof(seen));
+    w->memory->backend.ask = ask_and_note_writes;
+}
+
+static void retry_copy_elsewhere(const struct writes_seen *first)
+{
+    note_writes();
     w->link = &w->links[1];
     assert_int_equal(send_copy(), NFS4_OK);
     w->link = &w->links[0];
@@ -792,7 +807,7 @@ static void a_retried_copy_makes_the_same_writes_whatever_became_of_its_source(v
     (void)state;
     open_both(2 * MIB, 0666, 0666);
     bob_writes(source, 0, 100, 'a');
-    w->memory->backend.ask = ask_and_note_writes;
+    note_writes();
     assert_copies(0, 0, 0, 2 * MIB);
     const struct writes_seen first = seen;
     assert_int_equal(first.count, 2);
@@ -803,7 +818,6 @@ static void a_retried_copy_makes_the_same_writes_whatever_became_of_its_source(v
     assert_int_equal(copied, 2 * MIB);
     assert_int_equal(seen.failed_count, 0);
 
-    /* The buffer still holds the first piece, which must not land in the second. */
     bob_resizes(source, MIB);
     retry_copy_elsewhere(&first);
     assert_int_equal(copied, MIB);
@@ -811,10 +825,81 @@ static void a_retried_copy_makes_the_same_writes_whatever_became_of_its_source(v
     assert_true(target_has(0, 100, 'a') && target_has(MIB, 100, 0));
 }
 
+static struct volume_io *held_read;
+
+static void submit_and_hold_a_read(struct nfs_backend *b, struct volume_io *io)
+{
+    if (held_read == NULL && io->kind == CLIENT_READ && io->offset == MIB)
+        held_read = io;
+    else
+        nfs_memory_submit(b, io);
+}
+
+static uint32_t calls_in_flight(void)
+{
+    struct nfs_status status;
+
+    nfs_server_status(w->servers[0], &status);
+    return status.calls_in_flight;
+}
+
+/* Of four pieces, the first is written, the second is being read, and the third waits for it. A
+ * connection of this world gets two buffers. */
+static void start_a_copy_that_stalls(void)
+{
+    open_both(4 * MIB, 0666, 0666);
+    bob_writes(source, 3 * MIB, 100, 'a');
+    note_writes();
+    held_read = NULL;
+    w->memory->backend.submit = submit_and_hold_a_read;
+    prepare_copy(0, 0, 0);
+    v4_link_load(w->link, &ann.c);
+    v4_link_send(w->link);
+    world_run(w, 500);
+    assert_non_null(held_read);
+    assert_int_equal(calls_in_flight(), 2);
+    assert_int_equal(seen.count, 1);
+}
+
+static void every_piece_behind_one_that_cannot_be_read_is_a_failed_write(void **state)
+{
+    (void)state;
+    start_a_copy_that_stalls();
+    held_read->result = -EIO;
+    held_read->done(held_read);
+    world_run(w, 500);
+    assert_true(v4_link_has_reply(w->link));
+    assert_int_equal(v4_status(w->link, &w->results), NFS4_OK);
+    assert_int_equal(xdr_get_u32(v4_result(&w->results, NFS4_COPY)), 0);
+    assert_int_equal(xdr_get_u64(&w->results), MIB);
+    assert_int_equal(seen.count, 4);
+    assert_int_equal(seen.failed_count, 3);
+    assert_int_equal(target_attr().size, MIB);
+}
+
+static void a_copy_stops_with_its_connection_and_its_retry_completes_it(void **state)
+{
+    (void)state;
+    start_a_copy_that_stalls();
+    v4_link_close(w->link);
+    world_run(w, 500);
+    assert_int_equal(calls_in_flight(), 1);
+    nfs_memory_submit(&w->memory->backend, held_read);
+    world_run(w, 500);
+    assert_int_equal(calls_in_flight(), 0);
+    assert_int_equal(seen.count, 1);
+    note_writes();
+    w->link = &w->links[1];
+    assert_int_equal(send_copy(), NFS4_OK);
+    assert_int_equal(copied, 4 * MIB);
+    assert_true(target_has(3 * MIB, 100, 'a'));
+}
+
 static void a_copy_ends_short_at_a_quota_and_then_fails(void **state)
 {
     (void)state;
     open_both(3 * MIB, 0666, 0666);
+    ann_allocates(MIB);
     fs_set_policy(w->memory->fs, &(struct fs_policy){.bytes_max = 4 * MIB + MIB / 2});
     assert_copies(0, 0, 0, MIB);
     assert_int_equal(copy_range(MIB, MIB, 0), NFS_DQUOT);
@@ -1008,6 +1093,8 @@ int main(void)
         TEST(a_copied_hole_replaces_what_the_target_had),
         TEST(a_copied_hole_does_not_truncate_a_target_that_grows_meanwhile),
         TEST(a_retried_copy_makes_the_same_writes_whatever_became_of_its_source),
+        TEST(every_piece_behind_one_that_cannot_be_read_is_a_failed_write),
+        TEST(a_copy_stops_with_its_connection_and_its_retry_completes_it),
         TEST(a_copy_ends_short_at_a_quota_and_then_fails),
         TEST(a_copy_needs_the_rights_of_a_read_and_a_write),
         TEST(a_copy_needs_the_stateids_of_both_files),

@@ -148,7 +148,8 @@ static bool request_is_recorded(const struct nfs4_compound *c)
     const enum nfs_procedure procedure = (enum nfs_procedure)c->call->rpc.procedure;
 
     if (c->op.code == NFS4_COPY)
-        return c->copy.is_recorded;
+        return procedure != NFS_READ && procedure != NFS_WRITE &&
+               !nfs4_is_in_snapshot(c->call->args.request.op == FS_SEEK ? &c->saved : &c->current);
     if (c->call->args.request.op == FS_OPEN) /* a new owner has to hear of it again */
         return false;
     if (procedure == NFS_LOOKUP || procedure == NFS_GETATTR || procedure == NFS_ACCESS)
@@ -331,8 +332,7 @@ static enum nfs4_status op_end(struct nfs4_compound *c, enum nfs4_status status)
     return status;
 }
 
-/* `status` is what the last step of the current operation has returned. */
-static void compound_step(struct nfs4_compound *c, enum nfs4_status status)
+void nfs4_continue(struct nfs4_compound *c, enum nfs4_status status)
 {
     while (status != NFS4_EXECUTE && status != NFS4_PENDING) {
         status = op_end(c, status);
@@ -351,7 +351,7 @@ void nfs4_compound_resume(struct nfs_call *call, const struct nfs_result *result
     struct nfs4_compound *c = call->compound;
 
     if (result == NULL) {
-        compound_step(c, operations[c->op.code].run(c));
+        nfs4_continue(c, operations[c->op.code].run(c));
         return;
     }
     nfs_write_release(call);
@@ -360,7 +360,7 @@ void nfs4_compound_resume(struct nfs_call *call, const struct nfs_result *result
     c->result = *result;
     c->status = status_of(c, result->error);
     nfs4_step_fn *next = c->status == NFS4_OK ? c->on_success : c->on_failure;
-    compound_step(c, next != NULL ? next(c) : c->status);
+    nfs4_continue(c, next != NULL ? next(c) : c->status);
 }
 
 /* ---- The record ---- */
@@ -420,6 +420,21 @@ void nfs4_compound_start(struct nfs_call *call, const struct nfs4_head *head)
     call->filled = (uint32_t)(in->end - in->at) - c->data_at;
     call->need = c->data_len + NFS_CALL_MAX - c->data_at + 1; /* the last byte is one too many */
     memcpy(call->buf, in->at + c->data_at, call->filled);
+}
+
+struct nfs4_compound *nfs4_add_helper(const struct nfs4_compound *c)
+{
+    struct nfs_call *call = nfs_call_add_helper(c->call);
+
+    if (call == NULL)
+        return NULL;
+    struct nfs4_compound *helper = pool_get(&c->v4->compounds);
+    check(helper != NULL);
+    memcpy(helper, c, offsetof(struct nfs4_compound, args));
+    helper->call = call;
+    helper->out = NULL;
+    call->compound = helper;
+    return helper;
 }
 
 /* Joins the arguments before and after a WRITE's data. False: the record ends within the data. */
@@ -492,7 +507,7 @@ void nfs4_compound_run(struct nfs_call *call)
         compound_answer(c, NFS4_OK);
     } else {
         compound_survey(c);
-        compound_step(c, op_begin(c));
+        nfs4_continue(c, op_begin(c));
     }
 }
 

@@ -22,8 +22,9 @@ enum {
     NFS4_ROOT_TREE = 0,         /* in place of a volume: the directories that lead to the volumes */
     NFS4_DOTS_COOKIE = 2,       /* entries have higher ones */
 
-    /* Of one COPY, so that it soon frees its buffer, and its WRITEs stay within NFS_WRITE_MS. */
-    NFS4_COPY_PIECES_MAX = 8, /* buffers of data */
+    /* Of one COPY, so that it soon frees its buffers, and its WRITEs stay within NFS_WRITE_MS. */
+    NFS4_COPY_PIECES_MAX = 16, /* buffers of data */
+    NFS4_COPY_CALLS_MAX = 8,   /* that carry one each at the same time */
     /* With its hole. The count must also fit into an int, or glibc 2.41 and 2.42 truncate it. */
     NFS4_COPY_LEN_MAX = 1 << 30,
 
@@ -172,9 +173,20 @@ struct nfs4_copy {
     uint64_t hole_len;
     uint64_t punch_len; /* the part of the hole that must be zeroed in the target */
     uint64_t at;        /* where the next piece of data begins */
+    uint64_t count;     /* where the first piece begins that was not written, or `len` */
     uint64_t verifier;
-    enum nfs4_status read_status; /* of that piece */
-    bool is_recorded;             /* its current request */
+    enum nfs4_status status; /* of the first failure among the pieces */
+    uint32_t parts_count, calls_count;
+    struct list unwritten; /* nfs4_piece.link, in order: those whose WRITE has not begun */
+};
+
+/* The data that one call of a COPY is carrying. */
+struct nfs4_piece {
+    struct nfs4_compound *leader; /* which has the nfs4_copy, and answers the client */
+    struct list link;
+    uint64_t at;
+    uint32_t len;
+    enum nfs4_status read_status; /* or NFS4_PENDING */
 };
 
 /* An operation, or a later step of it. It appends its result to `out`, and returns its status. */
@@ -209,6 +221,7 @@ struct nfs4_compound {
     struct nfs4_op op;
     uint32_t part; /* tells the requests of a COPY apart; otherwise 0 */
     struct nfs4_copy copy;
+    struct nfs4_piece piece;
     nfs4_step_fn *on_success, *on_failure;
     enum nfs4_status status; /* of what it has asked for */
     struct nfs_result result;
@@ -229,6 +242,11 @@ struct fs_request *nfs4_request(struct nfs4_compound *c, enum nfs_procedure proc
 /* Return this to run it. `on_failure` NULL: the operation fails with the same status. */
 enum nfs4_status nfs4_execute(struct nfs4_compound *c, nfs4_step_fn *on_success,
                               nfs4_step_fn *on_failure);
+/* Goes on as if a step had returned `status`. It is for a step that has returned NFS4_PENDING. */
+void nfs4_continue(struct nfs4_compound *c, enum nfs4_status status);
+/* A duplicate with a call of its own (nfs_call_add_helper()), or NULL. It has no reply, so its steps
+ * must return NFS4_EXECUTE or NFS4_PENDING. */
+struct nfs4_compound *nfs4_add_helper(const struct nfs4_compound *c);
 enum nfs4_status nfs4_done(struct nfs4_compound *c); /* a step with nothing to do */
 enum nfs4_status
 nfs4_disconnect(struct nfs4_compound *c); /* the client must send the request again */
