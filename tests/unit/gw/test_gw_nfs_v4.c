@@ -709,6 +709,17 @@ static void a_large_copy_is_done_in_several_requests(void **state)
     assert_true(target_has(size - 90, 100, 'b'));
 }
 
+static void a_small_copy_records_no_reply(void **state)
+{
+    (void)state;
+    open_both(MIB, 0666, 0666);
+    bob_writes(source, MIB - 100, 100, 'a');
+    const uint32_t recorded = w->memory->done_next;
+    assert_copies(0, 0, MIB, MIB);
+    assert_int_equal(w->memory->done_next, recorded);
+    assert_true(target_has(MIB - 100, 100, 'a'));
+}
+
 static void a_copy_skips_holes_and_its_count_fits_into_an_int(void **state)
 {
     const uint32_t far = (uint32_t)(GIB + GIB / 2);
@@ -734,9 +745,9 @@ static void a_copied_hole_replaces_what_the_target_had(void **state)
     open_both(0, 0666, 0666);
     bob_resizes(source, 4 * GIB);
     bob_writes(ann.file, 0, 20000, 'x');
-    assert_copies(0, 100, 100, 100);
+    assert_copies(4 * GIB - 100, 100, 0, 100);
     assert_true(target_has(0, 100, 'x') && target_has(100, 100, 0) && target_has(200, 19800, 'x'));
-    assert_copies(0, 1000, 40000, 40000);
+    assert_copies(4 * GIB - 40000, 1000, 0, 40000);
     assert_true(target_has(200, 800, 'x') && target_has(1000, 40000, 0));
     assert_int_equal(target_attr().size, 41000);
     assert_int_equal(target_attr().used, 4096);
@@ -1089,6 +1100,7 @@ int main(void)
         TEST(a_punched_range_reads_as_zeros_and_is_found_as_a_hole),
         TEST(space_is_changed_only_in_files_and_under_a_valid_stateid),
         TEST(a_large_copy_is_done_in_several_requests),
+        TEST(a_small_copy_records_no_reply),
         TEST(a_copy_skips_holes_and_its_count_fits_into_an_int),
         TEST(a_copied_hole_replaces_what_the_target_had),
         TEST(a_copied_hole_does_not_truncate_a_target_that_grows_meanwhile),

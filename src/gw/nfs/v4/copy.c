@@ -280,7 +280,9 @@ enum nfs4_status nfs4_copy(struct nfs4_compound *c)
         return NFS4ERR_BAD_STATEID;
     if (!nfs4_claim_buffer(c))
         return NFS4ERR_REP_TOO_BIG;
-    c->copy = (struct nfs4_copy){.status = NFS4_OK};
+    c->copy = (struct nfs4_copy){.len = c->op.len};
     c->piece.leader = c;
+    if (c->op.len != 0 && c->op.len <= nfs4_buffer_size(c->call))
+        return copy_data(c); /* its holes are not worth the commit of a SEEK */
     return copy_seek(c, false, copy_on_data_found);
 }
