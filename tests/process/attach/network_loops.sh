@@ -23,25 +23,26 @@ network_loops() { cat /proc/"$1"/task/*/comm | grep -c '^skerry\.net' || true; }
 has_network_loops() { [ "$(network_loops "$1")" = 3 ]; }
 busiest_percent() { awk '{ all += $1; if ($1 > most) most = $1 } END { printf "%d", 100 * most / all }' /proc/"$1"/task/*/schedstat; }
 
-# bench_start DEPTH: writes of 128 KiB. It returns a second before their end.
-bench_start() {
-    "${tool[@]}" bench bench --yes --pattern write --size 128K --depth "$1" --time $((seconds + 1)) >"$dir/bench.out" &
+bench_start() { # DEPTH SECONDS: writes of 128 KiB
+    "${tool[@]}" bench bench --yes --pattern write --size 128K --depth "$1" --time "$2" >"$dir/bench.out" &
     load=$!
     pids+=("$load")
-    sleep "$seconds"
 }
 
+# The first thread also starts the program, and makes the calls until the others are connected. On a busy machine, it takes
+# many seconds of load to outweigh that.
+is_spread() { [ "$(busiest_percent "$load")" -le 60 ]; }
 one_image_uses_several_threads() {
-    bench_start 32
-    local percent
-    percent=$(busiest_percent "$load")
-    wait "$load" || fail "the load failed"
-    echo "the busiest thread did $percent % of the work"
-    [ "$percent" -le 60 ] || fail "one thread did most of the work"
+    bench_start 32 120
+    sleep "$seconds"
+    until_true 60 is_spread || fail "one thread did $(busiest_percent "$load") % of the work"
+    kill -INT "$load"
+    wait "$load" || [ $? = 130 ] || fail "the load failed"
 }
 
 a_lone_request_starts_no_thread() {
-    seconds=1 bench_start 1
+    bench_start 1 2
+    sleep 1
     [ "$(network_loops "$load")" = 0 ] || fail "requests at depth 1 were lent"
     wait "$load" || fail "the load failed"
 }
