@@ -475,6 +475,7 @@ struct disk_known {
     bool is_old;             /* an older state of what that OSD has served with since */
     bool is_served, is_down; /* this node serves that OSD, or did … */
     bool is_same;            /* … with the disk at this path, not with a copy */
+    bool is_starting;        /* is_served, but it may still fail to open */
     bool is_twin;            /* that OSD is up with another disk that looks the same: with this very
                                 one, maybe, through another path or from another host */
 };

@@ -199,6 +199,9 @@ static void disk_know(struct disk_job *j, const struct store_format *format, str
 {
     const struct poller poller = poller_start(DISK_GOES_MS / 50, DISK_GOES_MS);
     node_disk_known(j->job.node, j->path, format, k);
+    /* The node retries a failed disk by itself. Only the outcome tells whether it is served. */
+    while (k->is_starting && k->is_same && poller_wait(&poller))
+        node_disk_known(j->job.node, j->path, format, k);
     while (k->is_twin && !k->is_served && !j->in_use && poller_wait(&poller)) {
         node_disk_known(j->job.node, j->path, format, k);
         k->is_twin = k->is_twin || k->is_old;

@@ -28,6 +28,7 @@ static int known_on_control(void *arg)
 
     if (o != NULL) {
         k->is_served = o->outcome < NODE_OSD_FAILED;
+        k->is_starting = o->outcome == NODE_OSD_STARTING;
         k->is_down = !k->is_served;
         c->refused = k->is_down ? o->refused : 0; /* else its loop may be writing that */
         str_copy(c->path, sizeof(c->path), o->path);
