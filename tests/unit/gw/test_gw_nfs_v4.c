@@ -819,7 +819,7 @@ static void a_retried_copy_makes_the_same_writes_whatever_became_of_its_source(v
     open_both(2 * MIB, 0666, 0666);
     bob_writes(source, 0, 100, 'a');
     note_writes();
-    assert_copies(0, 0, 0, 2 * MIB);
+    assert_copies(0, 0, 0, (uint64_t)2 * MIB);
     const struct writes_seen first = seen;
     assert_int_equal(first.count, 2);
     assert_int_not_equal(first.writes[0].id, first.writes[1].id);

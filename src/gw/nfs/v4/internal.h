@@ -219,10 +219,10 @@ struct nfs4_compound {
 
     /* The operation under way. */
     struct nfs4_op op;
-    uint32_t part; /* tells the requests of a COPY apart; otherwise 0 */
     struct nfs4_copy copy;
     struct nfs4_piece piece;
     nfs4_step_fn *on_success, *on_failure;
+    uint32_t part;           /* tells the requests of a COPY apart; otherwise 0 */
     enum nfs4_status status; /* of what it has asked for */
     struct nfs_result result;
     struct fs_wcc directory; /* of an OPEN */
